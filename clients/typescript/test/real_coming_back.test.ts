@@ -86,6 +86,17 @@ describe("coming back", REAL, () => {
     await assert.rejects((await page("cleo")).join(id), { code: "match.closed" });
   });
 
+  test("a reloaded page that goes offline needs the password no second time, but a player who has left does", async () => {
+    const [first, ben, password] = [await page("ana"), await page("ben"), "right"];
+    const id = await ben.create("brief", { password });
+    const [his] = [await ben.join(id, null, { password }), await first.join(id, null, { password })];
+    await eventually("both", () => his.players.size === 2);
+    const ana = await first.reload();
+    await eventually("her leave", () => his.players.size === 1);
+    await (await ana.join(id)).leave();
+    await assert.rejects(ana.join(id), { code: "match.refused" });
+  });
+
   test("a seat that was taken just before its owner died is found", async () => {
     const ana = await page("ana");
     const id = await ana.create("long", { private: true });

@@ -46,6 +46,14 @@ describe("rooms", REAL, () => {
     }
   });
 
+  test("a join that comes after the refusal of `start` hears it too", async () => {
+    const [ana, params] = [await page("ana"), { reads: 1, refuses: "no such map" }];
+    const id = await ana.create("room", { params });
+    await sleep(500);
+    await assert.rejects(ana.join(id), { message: "no such map" });
+    await assert.rejects(ana.quick("room", null, { label: { map: "none" }, params }), { code: "match.refused", message: "no such map" });
+  });
+
   test("a join that is aborted at the gate or during `start` never reaches the match", async () => {
     const [ana, ben] = [await page("ana"), await page("ben", 1)];
     for (const waits of [false, true]) {

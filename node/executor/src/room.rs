@@ -58,6 +58,7 @@ use self::pacing::Pacing;
 use self::repeats::Repeats;
 pub use self::saving::SaveHealth;
 use self::saving::SaveMode;
+pub use self::starting::refusal_in;
 use self::tick_pace::TickPace;
 use self::watch::Upgraded;
 use super::last_views::EndedMatch;
@@ -352,8 +353,8 @@ impl Room {
     /// Applies `start`. If the module refuses, the match has ended before anything was sent.
     pub fn start(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Result<(), Refusal> {
         // The largest number asks for whatever the operator allows.
-        if let (Some(asked_ms @ ..u32::MAX), Some(granted_ms)) =
-            (self.game.module().manifest().empty_ms(), self.empty_after_ms)
+        if let (Some(asked_ms), Some(granted_ms)) = (self.game.module().manifest().empty_ms(), self.empty_after_ms)
+            && asked_ms != u32::MAX
             && granted_ms < asked_ms.into()
         {
             let line = format!("the match stays empty for {granted_ms} ms, not {asked_ms} (matches.empty_max)");

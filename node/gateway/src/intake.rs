@@ -231,6 +231,7 @@ impl<H: SessionHost> Intake<H> {
             | Request::MatchQuick { .. }
             | Request::MatchList { .. }
             | Request::MatchJoin { .. }
+            | Request::MatchAbort { .. }
             | Request::MatchLeave { .. }
             | Request::MatchSend { .. }
             | Request::Queue(_)

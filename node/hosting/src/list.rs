@@ -48,20 +48,6 @@ impl Matches {
         Ok(self.page(&query_of(module, label, limit, cursor)?).await)
     }
 
-    /// Like [`Matches::list`], for clients that poll. All who ask for the same within a period get one answer.
-    ///
-    /// # Errors
-    /// `bad_message` for an invalid cursor.
-    pub async fn list_shared(
-        &self,
-        module: Option<String>,
-        label: Vec<(String, String)>,
-        limit: Option<u32>,
-        cursor: Option<String>,
-    ) -> Result<(Vec<ListedMatch>, Option<String>), Refusal> {
-        Ok(self.shared_page(query_of(module, label, limit, cursor)?).await)
-    }
-
     /// Like [`Matches::page`]. All who ask for the same within a period get one answer.
     pub async fn shared_page(&self, query: ListQuery) -> Page {
         let query_bytes = query.module.as_ref().map_or(0, String::len) + label_bytes(&query.label);

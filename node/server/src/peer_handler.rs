@@ -255,7 +255,7 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
     match request {
         PeerRequest::Start { target: match_id } => start(&node.matches, match_id).await,
         PeerRequest::List(query) => PeerAnswer::Listed(node.matches.list_for_peer(&query)),
-        PeerRequest::Seats { players } => PeerAnswer::Seats(node.matches.executor().seats_of(&players)),
+        PeerRequest::Seats { players } => PeerAnswer::Seats(node.hub.seats_here(&players)),
         PeerRequest::Summary => PeerAnswer::Summary(summary(&node)),
         PeerRequest::View { target: match_id } => match node.matches.executor().view(match_id).await {
             Some(view) => PeerAnswer::View(Box::new(view)),

@@ -23,7 +23,7 @@ mod input_queue;
 mod inputs;
 pub(crate) mod last_view;
 mod owner;
-mod refusals;
+pub(crate) mod refusals;
 mod requests;
 mod seats;
 mod state;

@@ -30,7 +30,6 @@ export default class Football implements Match<Types> {
     // Each player makes one step in each tick, however unevenly their inputs arrive.
     pace: true,
     maxPlayers: 8,
-    comeBack: true,
     joinsAwait: "start",
     durability: "replicated",
     accepts: "namespace",

@@ -27,7 +27,9 @@ export default class Boxes implements Match<Types> {
   /** The timer of the turn, or of the pause between two rounds. */
   clock = 0;
 
-  join(ctx: Context<Types>, { seat, name }: Player): void {
+  join(ctx: Context<Types>, { seat, name, previousSeat }: Player): void {
+    // A player who was offline for long has a new seat, and keeps their boxes.
+    if (previousSeat) this.state.board = this.state.board.map((owner) => (owner === previousSeat ? seat : owner));
     this.state.players.set(seat, { name });
     if (this.state.players.size === 2) this.beginRound(ctx);
   }

@@ -17,10 +17,11 @@ use rookery_runtime::matches::machine::Applied;
 use super::{Room, RoomEffect};
 
 impl Room {
-    /// Returns the answer to the gateway of a join that has not shown the match's password.
+    /// Returns the answer to the gateway of a join that has not shown the match's password. A player whose seat has lapsed has shown it before.
     pub(super) fn pass_lock(&self, request: &JoinRequest) -> Result<(), Box<Item>> {
         let (req, terms) = (request.req, request.terms.as_ref());
-        if !self.game.part().start().is_locked || terms.is_some_and(|terms| terms.is_unlocked) {
+        let has_shown = || terms.is_some_and(|terms| terms.is_unlocked) || self.lapse_of(request.player).is_some();
+        if !self.game.part().start().is_locked || has_shown() {
             return Ok(());
         }
         Err(Box::new(match terms.and(self.config.password.as_deref()) {

@@ -53,7 +53,7 @@ impl Room {
         }
     }
 
-    fn lapse_of(&self, player: PlayerId) -> Option<&Lapsed> {
+    pub(super) fn lapse_of(&self, player: PlayerId) -> Option<&Lapsed> {
         self.game.part().lapsed().iter().find(|lapsed| lapsed.player == player)
     }
 

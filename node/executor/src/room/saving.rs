@@ -152,7 +152,8 @@ impl Room {
     pub(super) fn save_now(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         let digest = self.game.part().start().digest;
         let retry = self.mode().retry;
-        if retry.is_some_and(|retry| retry.digest == digest && now_ms < retry.at_ms)
+        // A state would not hold the rest of `start`.
+        if (self.is_starting() || retry.is_some_and(|retry| retry.digest == digest && now_ms < retry.at_ms))
             && let Some(image) = self.take_image()
         {
             return self.store_image(now_ms, image, out);

@@ -54,6 +54,7 @@ impl Room {
                     .empty_after_ms
                     .and_then(|after_ms| self.empty_since_ms.map(|since_ms| since_ms + after_ms));
                 let save = self.saving.as_ref().and_then(|saving| saving.due_ms(part.event_no()));
+                let save = save.filter(|_| !self.is_starting());
                 let reserved = part.reservations().iter();
                 let reserved = reserved
                     .filter_map(|invitee| self.reservation_ends_ms(invitee.player))
@@ -125,6 +126,7 @@ impl Room {
         let event_no = self.game.part().event_no();
         if self.phase == Phase::Running
             && !self.is_busy()
+            && !self.is_starting()
             && self
                 .saving
                 .as_ref()

@@ -1,5 +1,5 @@
-//! Joins that wait for a `start` that goes on over several calls. It lasts while the timer is set that the manifest names, so an undo, a
-//! copy and a save all know of it.
+//! Joins that wait for a `start` that goes on over several calls. It lasts while the timer is set that the manifest names, so an undo and
+//! a copy know of it. Periodic saves and upgrades wait too.
 //!
 //! Pure, as the room is. The joins stay with their gateways, which are asked for them again afterwards. So one that was aborted meanwhile
 //! takes no seat, and a next owner needs nothing of this one.
@@ -23,11 +23,13 @@ const WAIT_MAX_MS: u64 = 10_000;
 /// Further joins come again when their gateways resend them, every 2 s.
 const WAITING_MAX: usize = 1_024;
 
+const REASON_CHARS_MAX: usize = 1_024;
+
 /// A join's gateway, stream and number.
 pub(super) type WaitingJoin = (NodeLife, u64, u64);
 
 impl Room {
-    pub(super) fn is_starting(&self) -> bool {
+    pub(crate) fn is_starting(&self) -> bool {
         let timer = self.game.module().manifest().start_timer();
         timer.is_some_and(|id| self.game.part().has_timer(id))
     }
@@ -78,13 +80,17 @@ impl Room {
         let reason = match (end, self.head.codec) {
             (MatchEnd::Failed { reason }, _) => return Some(failed_to_start(reason)),
             (MatchEnd::Ended { outcome }, PayloadCodec::Binary) => std::str::from_utf8(outcome).ok()?.to_owned(),
-            (MatchEnd::Ended { outcome }, PayloadCodec::Json) => serde_json::from_slice::<serde_json::Value>(outcome)
-                .ok()?["refused"]
-                .as_str()?
-                .to_owned(),
+            (MatchEnd::Ended { outcome }, PayloadCodec::Json) => refusal_in(outcome)?,
         };
-        (!reason.is_empty()).then(|| refused(reason.chars().take(1_024).collect()))
+        (!reason.is_empty()).then(|| refused(reason.chars().take(REASON_CHARS_MAX).collect()))
     }
+}
+
+/// The reason, if this is the JSON outcome of a match whose `start` has refused after its first call.
+pub fn refusal_in(outcome: &[u8]) -> Option<String> {
+    let text = outcome.strip_prefix(br#"{"refused":"#)?.strip_suffix(b"}")?;
+    let reason: String = serde_json::from_slice(text).ok()?;
+    Some(reason.chars().take(REASON_CHARS_MAX).collect())
 }
 
 pub(super) fn failed_to_start(reason: &str) -> Refusal {

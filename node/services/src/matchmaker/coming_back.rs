@@ -4,7 +4,7 @@ use rookery_hosting::modules::unavailable;
 use rookery_protocol::MatchId;
 use rookery_protocol::client::{CurrentSeat, PlayerMessage, QueueRequest, ReservedSeat, WaitingTicket};
 use rookery_protocol::error::{ErrorCode, Refusal};
-use rookery_protocol::peer::seats::Via;
+use rookery_protocol::peer::seats::{FoundSeat, Via};
 use rookery_session::Session;
 use rookery_session::listener::Listener;
 use rookery_store::{MatchStatus, NewTickets, QueueOutcome, StoreError, TicketRow, TicketStatus};
@@ -74,7 +74,10 @@ impl Matchmaker {
         request: &QueueRequest,
     ) -> Result<(), Refusal> {
         let QueueRequest::Join {
-            queue, resume: true, ..
+            queue,
+            party,
+            resume: true,
+            ..
         } = request
         else {
             return Ok(());
@@ -87,7 +90,9 @@ impl Matchmaker {
             .seats_of(session.player(), queue.module.split('@').next())
             .await;
         let via = Some(Via::Queue(queue.name.as_str().into()));
-        Session::way_back(&seats, held, |seat| seat.hold.via == via).map_or(Ok(()), |back| {
+        // A leader who has lost their seat stays with their party.
+        let fits = |seat: &FoundSeat| seat.hold.via == via && !(seat.hold.is_lapsed && party.is_some());
+        Session::way_back(&seats, held, fits).map_or(Ok(()), |back| {
             self.context.metrics().seats_found_again.inc();
             let refusal = Refusal::new(ErrorCode::QueueAlreadyWaiting, "the player has a match from this queue");
             Err(refusal.with("match", back.to_string()))

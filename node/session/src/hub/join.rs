@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 
 use super::{Hub, room_code};
 use crate::Session;
+use crate::link::refusals::over;
 use crate::link::{JoinOptions, Route, SeatRequest};
 use crate::listener::Moved;
 
@@ -109,7 +110,7 @@ impl Hub {
             return Err(Refusal::new(ErrorCode::MatchNotFound, "there is no such match"));
         };
         if !row.status.is_live() {
-            return Err(Refusal::new(ErrorCode::MatchClosed, "the match is over").with("status", row.status.as_str()));
+            return Err(over(row.status, &row.outcome.unwrap_or_default()));
         }
         self.join_at(row.id, route_to(Owner::of(&row)), request);
         Ok(())

@@ -4,7 +4,7 @@
 //! all nodes once which matches are open, assigns the calls to matches (`assignment`), has missing matches created, and
 //! starts the next round when the players have joined. So a crowd costs one listing for each round, and one new match
 //! for each that it fills. Between nodes the store prevents duplicates: under one queue's key it accepts one new match
-//! at a time that others can find. Other regions are asked only if this node's own lacks room.
+//! at a time that others can find. Other regions are asked only if this node's own lacks room, or a player sits there.
 //!
 //! A round also asks for the seats that its players have already, so that they come back to those.
 
@@ -16,7 +16,8 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use rookery_boxed::boxed;
-use rookery_cluster::facts::region_of;
+use rookery_cluster::facts::{is_before_0_4, region_of};
+use rookery_gossip::Member;
 use rookery_hosting::create::CreateRequest;
 use rookery_hosting::list::LIST_MAX;
 use rookery_hosting::modules::{Published, unavailable};
@@ -200,6 +201,13 @@ impl Hub {
             let joined = self.try_join(session, id, to, &options).await;
             drop(guard);
             match joined {
+                // Its `start` has refused.
+                Err(mut refusal)
+                    if is_new && refusal.code == ErrorCode::MatchClosed && refusal.details.get("reason").is_some() =>
+                {
+                    refusal.code = ErrorCode::MatchRefused;
+                    return Err(refusal);
+                }
                 Err(refusal) if has_no_room(&refusal) => {
                     tried.insert(to);
                     if is_new {
@@ -355,8 +363,10 @@ impl QueueWorker {
         Some(calls)
     }
 
-    /// Lists the open matches that none of these calls has tried.
-    async fn list(&self, calls: &[QueuedCall]) -> Vec<ListedMatch> {
+    /// Lists the open matches that none of these calls has tried, and the seats that their players have.
+    async fn look(&self, calls: &[QueuedCall]) -> (Vec<ListedMatch>, SeatSurvey) {
+        let looking = calls.iter().filter(|call| call.looks_back);
+        let looking: Vec<PlayerId> = looking.map(|call| call.session.player()).collect();
         let query = ListQuery {
             module: Some(self.criteria.name.clone()),
             label: self.criteria.label.clone(),
@@ -370,23 +380,27 @@ impl QueueWorker {
         if let own @ Some(_) = member.region()
             && member.regions().len() > 1
         {
-            let mut near = matches
-                .gather_from(&|other| region_of(other) == own, &query, LIST_WITHIN)
-                .await;
+            let is_near = |other: &Member| region_of(other) == own;
+            let is_asked = |other: &Member| is_near(other) && leads_back(other);
+            let (mut near, survey) = tokio::join!(
+                matches.gather_from(&is_near, &query, LIST_WITHIN),
+                self.hub.survey_seats(&is_asked, &looking)
+            );
             near.retain(is_untried);
-            if near.iter().map(room).sum::<usize>() >= calls.len() {
-                return near;
+            if near.iter().map(room).sum::<usize>() >= calls.len() && !points_elsewhere(&survey) {
+                return (near, survey);
             }
         }
-        let mut open = matches.gather(&query, LIST_WITHIN).await;
+        let (mut open, survey) = tokio::join!(
+            matches.gather(&query, LIST_WITHIN),
+            self.hub.survey_seats(&leads_back, &looking)
+        );
         open.retain(is_untried);
-        open
+        (open, survey)
     }
 
     async fn serve(&self, mut calls: Vec<QueuedCall>, guard: JoinGuard) {
-        let looking = calls.iter().filter(|call| call.looks_back);
-        let looking: Vec<PlayerId> = looking.map(|call| call.session.player()).collect();
-        let (open, survey) = tokio::join!(self.list(&calls), self.hub.survey_seats(&looking));
+        let (open, survey) = self.look(&calls).await;
         let survey = Arc::new(survey);
         let seated = survey.seats.iter().filter(|seat| seat.module == self.criteria.name);
         let seated: HashSet<PlayerId> = seated.map(|seat| seat.player).collect();
@@ -439,6 +453,17 @@ impl Drop for QueueWorker {
             self.hub.quick_queues.lock().remove(&self.criteria.key);
         }
     }
+}
+
+/// No search leads back to a match on a node of 0.3.0.
+fn leads_back(member: &Member) -> bool {
+    !is_before_0_4(member)
+}
+
+/// Whether a player has lately been in a match for which none of the asked nodes has answered.
+fn points_elsewhere(survey: &SeatSurvey) -> bool {
+    let found: HashSet<_> = survey.seats.iter().map(|seat| (seat.player, seat.target)).collect();
+    survey.recent.iter().any(|recent| !found.contains(recent))
 }
 
 /// The match that already has the key, if that is why a new one was refused.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use rookery_boxed::boxed;
+use rookery_gossip::Member;
 use rookery_protocol::client::Role;
 use rookery_protocol::peer::seats::{FoundSeat, Hold, SeatSurvey};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest, Standing};
@@ -32,25 +33,42 @@ const MATCHES_AT_ONCE: usize = 8;
 impl Hub {
     /// A player's seats, the newest first. With a `module`, only those in its matches.
     pub async fn seats_of(&self, player: PlayerId, module: Option<&str>) -> Vec<FoundSeat> {
-        self.complete(&self.survey_seats(&[player]).await, player, module).await
+        self.complete(&self.survey_seats(&|_| true, &[player]).await, player, module)
+            .await
     }
 
-    /// Asks all nodes for the seats of these players.
-    pub(super) async fn survey_seats(&self, players: &[PlayerId]) -> SeatSurvey {
+    /// This node's part of a survey: the seats in its matches, and the matches of its sessions.
+    pub fn seats_here(&self, players: &[PlayerId]) -> SeatSurvey {
         let mut survey = self.matches().executor().seats_of(players);
+        for session in players.iter().flat_map(|player| self.sessions().of_player(*player)) {
+            let held = session.held_matches().into_iter();
+            survey.recent.extend(held.map(|id| (session.player, id)));
+        }
+        survey
+    }
+
+    /// Asks this node, and those that `is_asked` accepts, for the seats of these players.
+    pub(super) async fn survey_seats(
+        &self,
+        is_asked: &(dyn Fn(&Member) -> bool + Sync),
+        players: &[PlayerId],
+    ) -> SeatSurvey {
+        let mut survey = self.seats_here(players);
         for players in players.chunks(PLAYERS_AT_ONCE) {
             let request = PeerRequest::Seats {
                 players: players.to_vec(),
             };
             let members = self.context().cluster().members().borrow().clone();
-            let answers = self.parts.peers.ask_those(&|_| true, &request, ANSWERED_WITHIN).await;
+            let answers = self.parts.peers.ask_those(is_asked, &request, ANSWERED_WITHIN).await;
             let heard = answers
                 .iter()
                 .map(|(name, _)| name)
                 .chain([&self.context().local().name]);
             let heard: BTreeSet<&str> = heard.map(|name| name.as_str()).collect();
             survey.is_partial |= self.member().suspects_failure()
-                || members.ready().any(|member| !heard.contains(member.peer.node.as_str()));
+                || members
+                    .ready()
+                    .any(|member| is_asked(member) && !heard.contains(member.peer.node.as_str()));
             answers.into_iter().for_each(|(_, answer)| add(&mut survey, answer));
         }
         survey

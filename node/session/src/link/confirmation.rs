@@ -52,6 +52,7 @@ impl Confirmation {
             | Item::Gone { .. }
             | Item::Moved { .. }
             | Item::Reset { .. }
+            | Item::AskPassword { .. }
             | Item::Over(_) => self.is_urgent = true,
         }
     }

@@ -13,7 +13,10 @@ pub(super) fn unavailable() -> Refusal {
 }
 
 pub(super) fn gate_is_late() -> Refusal {
-    Refusal::new(ErrorCode::Unavailable, "the game's gate join has not answered in time")
+    Refusal::new(
+        ErrorCode::Unavailable,
+        "the game's gate join or the check of the password has not answered in time",
+    )
 }
 
 /// The refusal of a request for a match that is over. It has the same code and the same status as one that is made from
@@ -21,10 +24,19 @@ pub(super) fn gate_is_late() -> Refusal {
 pub(super) fn closed(ending: Option<&ServerMessage>) -> Refusal {
     let refusal = Refusal::new(ErrorCode::MatchClosed, "the match is over");
     let status = match ending {
-        Some(ServerMessage::MatchEnded { .. }) => MatchStatus::Ended,
+        Some(ServerMessage::MatchEnded { result, .. }) => return over(MatchStatus::Ended, &result.bytes),
         Some(ServerMessage::MatchFailed { .. }) => MatchStatus::Failed,
         Some(ServerMessage::MatchLost { .. }) => MatchStatus::Lost,
         _ => return refusal,
+    };
+    refusal.with("status", status.as_str())
+}
+
+/// The same from what the row has. A `start` may refuse before the first join arrives, which then still learns why.
+pub(crate) fn over(status: MatchStatus, outcome: &[u8]) -> Refusal {
+    let refusal = match rookery_executor::room::refusal_in(outcome) {
+        Some(reason) => Refusal::new(ErrorCode::MatchClosed, reason.clone()).with("reason", reason),
+        None => Refusal::new(ErrorCode::MatchClosed, "the match is over"),
     };
     refusal.with("status", status.as_str())
 }

@@ -44,7 +44,7 @@ impl Worker {
             return Err(cannot_upgrade());
         }
         let mut outbox = owned.room.game().part().outbox().values();
-        if !matches!(how, Switch::Back(_)) && outbox.any(Effect::is_awaited) {
+        if !matches!(how, Switch::Back(_)) && (outbox.any(Effect::is_awaited) || owned.room.is_starting()) {
             let message = "the match awaits the answer to a request, which another version could not take";
             return Err(Refusal::new(ErrorCode::Unavailable, message).with("awaits", true));
         }
