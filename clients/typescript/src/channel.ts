@@ -2,6 +2,7 @@
 
 import { Events } from "./events.js";
 import type { Message } from "./frames.js";
+import { keepWritable } from "./handles.js";
 import type { Answers, ChatLine } from "./protocol.js";
 import type { Requester } from "./requester.js";
 import { IGNORE, onAbort } from "./signals.js";
@@ -19,8 +20,9 @@ export interface ChannelEvents {
 
 export class Channel extends Events<ChannelEvents> {
   readonly name: string;
-  /** The players in the channel, as far as the server reports them. */
-  readonly members = new Set<string>();
+  /** The players in the channel, as far as the server reports them. The set is changed in place, unless a store has frozen it. */
+  members = new Set<string>();
+  readonly #members = new Set<string>();
   #held: Message[] | null = [];
   /** The number of the last message that this object has heard. Another join of the channel may have older ones sent again. */
   #last: number;
@@ -30,6 +32,7 @@ export class Channel extends Events<ChannelEvents> {
   /** Use `game.channel`. */
   constructor(server: Requester, joined: Answers["channel.joined"], since: number | undefined, leave: (channel: Channel) => Promise<void>) {
     super();
+    keepWritable(this);
     this.#server = server;
     this.#leave = leave;
     this.#last = since ?? joined.last;
@@ -73,8 +76,8 @@ export class Channel extends Events<ChannelEvents> {
       case "channel.joined": {
         this.#last = Math.min(this.#last, push.last);
         // After a lost connection this is how it is now: whoever came or left meanwhile is told like the others.
-        const left = Array.from(this.members).filter((player) => !push.members.includes(player));
-        const joined = push.members.filter((player: string) => !this.members.has(player));
+        const left = Array.from(this.#members).filter((player) => !push.members.includes(player));
+        const joined = push.members.filter((player: string) => !this.#members.has(player));
         if (joined.length || left.length) this.#changed(joined, left);
         if (push.truncated) this.emit("missed");
         return;
@@ -87,8 +90,14 @@ export class Channel extends Events<ChannelEvents> {
   }
 
   #changed(joined: string[], left: string[]): void {
-    for (const player of joined) this.members.add(player);
-    for (const player of left) this.members.delete(player);
+    for (const player of joined) this.#members.add(player);
+    for (const player of left) this.#members.delete(player);
+    try {
+      for (const player of this.members) if (!this.#members.has(player)) this.members.delete(player);
+      for (const player of this.#members) this.members.add(player);
+    } catch {
+      this.members = new Set(this.#members);
+    }
     this.emit("members", joined, left);
   }
 }

@@ -1,5 +1,7 @@
 // Handlers by name, with types.
 
+import { bindMembers } from "./handles.js";
+
 // biome-ignore lint/suspicious/noExplicitAny: the arguments of a handler are in the type of each class's events.
 type Handlers = Record<string, (...args: any[]) => void>;
 
@@ -11,18 +13,11 @@ export type Missed = () => () => void;
 
 export class Events<E extends { [name in keyof E]: Handlers[string] }> {
   /** @internal Gets each event while it is set. */
-  keeper: ((missed: Missed) => void) | undefined;
+  keeper: ((missed: Missed) => void) | undefined = undefined;
   readonly #handlers = new Map<keyof E, Set<Handlers[string]>>();
 
-  // Vue, Valtio and others call methods with a proxy as `this`, which has no private fields. So every method and getter is bound.
   constructor() {
-    for (let owner = Object.getPrototypeOf(this); owner !== Object.prototype; owner = Object.getPrototypeOf(owner)) {
-      for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
-        if (name === "constructor" || Object.getOwnPropertyDescriptor(this, name)) continue;
-        for (const part of ["value", "get", "set"] as const) if (member[part]?.bind) member[part] = member[part].bind(this);
-        Object.defineProperty(this, name, member);
-      }
-    }
+    bindMembers(this);
   }
 
   /** Subscribes `handler` to the event `name`. Returns a function that unsubscribes it. */

@@ -4,6 +4,7 @@
 import type { Driver } from "./driver.js";
 import { Events, type Missed } from "./events.js";
 import { type Codec, copyPayload } from "./frames.js";
+import { keepWritable } from "./handles.js";
 import type { FrameReceiver, MakeReceiver, SeatInput } from "./port.js";
 import type { PlayerInfo, Pushes } from "./protocol.js";
 import type { Joined, MatchEvent, Over } from "./seat.js";
@@ -64,6 +65,8 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
   /** The objects that hear the events of the seat. */
   readonly #listeners: Set<unknown>;
   #leaving: Promise<void> | null = null;
+  /** The source of `players`, which the application may have changed. */
+  #seated: PlayerInfo[] = [];
   #holds = 0;
   /** The calls of handlers that are held back, in the order of their events. */
   #held: (() => void)[] = [];
@@ -73,6 +76,8 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
   /** Use `game.join`, `game.quick`, `game.queue` or `game.enter`. */
   constructor(driver: Driver, key: number, joined: Joined, listeners: Set<unknown>) {
     super();
+    keepWritable(this);
+    keepWritable(this.state);
     this.#driver = driver;
     this.#key = key;
     this.#sit(joined);
@@ -178,7 +183,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
       case "value":
         return this.state.set(event.key, event.value, event.isRemoved, event.at);
       case "players":
-        this.#seatAll(Array.from(this.players.values()).concat(event.change.joined), event.change.left);
+        this.#seatAll(this.#seated.concat(event.change.joined), event.change.left);
         return this.emit("players", event.change);
       case "waiting":
         return this.emit("waiting", event.why);
@@ -209,6 +214,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
   #seatAll(players: PlayerInfo[], left: { seat: number }[] = []): void {
     const seated = new Map(players.map((player) => [player.seat, player]));
     for (const { seat } of left) seated.delete(seat);
+    this.#seated = Array.from(seated.values());
     this.players = seated;
   }
 }

@@ -7,6 +7,7 @@ import { errorOf, hasCode, RookeryError } from "./errors.js";
 import { Events } from "./events.js";
 import { copyMessage, type Encoding, type Message, readPayload } from "./frames.js";
 import type { AnyModules, CallArguments, CallResult } from "./functions.js";
+import { keepWritable } from "./handles.js";
 import { Match, type MatchTypes } from "./match.js";
 import { type MatchFilter, watchMatches } from "./match_list.js";
 import { nearest } from "./nearest.js";
@@ -117,6 +118,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
    */
   constructor(url: string | readonly string[], options: Options = {}) {
     super();
+    keepWritable(this);
     this.#options = options;
     this.#places = new Places(url, options.learnNodes);
     const fetch = options.fetch ?? ((...request) => globalThis.fetch(...request));

@@ -11,7 +11,7 @@ import { World } from "./state/world.js";
 
 export type { Prediction, RowsPrediction } from "./state/predictor.js";
 export type { FieldJson, SchemaJson, TableJson } from "./state/schema.js";
-export type { Draft, Key, Schema, TableHandlers, Traffic } from "./state/types.js";
+export type { Draft, FieldHandler, Key, Schema, TableHandlers, Traffic } from "./state/types.js";
 /** `SyncedState` is what `sync` resolves to. `World` is its older name, and has nothing to do with a world of zones. */
 export type { World as SyncedState, World };
 

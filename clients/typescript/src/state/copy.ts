@@ -19,6 +19,9 @@ export interface Row {
   readonly blobs: unknown[];
   /** The number of the last frame in which the row had a `change`. */
   movedIn: number;
+  /** A mirror caches the row's entity here, with the map that it is from. */
+  entity: unknown;
+  cachedFrom: unknown;
 }
 
 /** A table's rows, and what the last frame did to them. */
@@ -136,7 +139,8 @@ export class Copy {
       const parent = parents && rowAt(parents, table.parent?.parent ? reader.count() : 0);
       const key = table.key === "none" ? undefined : table.key === "text" ? textOf(reader.blob()) : reader.number();
       if (table.key === "index" && (key as number) >>> 0 >= ROWS_MAX) throw new DamagedFrame("a list is too long");
-      const row = { parent, key, words: new Int32Array(table.columns.length + table.smooth.length), blobs: [], movedIn: -1 };
+      const words = new Int32Array(table.columns.length + table.smooth.length);
+      const row = { parent, key, words, blobs: [], movedIn: -1, entity: undefined, cachedFrom: undefined };
       readWhole(table.columns, row, reader);
       all.push(row);
       added.push(row);

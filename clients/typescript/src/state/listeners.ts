@@ -6,12 +6,14 @@ import type { Change, Entity } from "./mirror.js";
 import type { Path, Table } from "./schema.js";
 import type { Slot, Tree } from "./tree.js";
 import type { Key, TableHandlers } from "./types.js";
-import { assignStructs, isSame, isStruct, readPath } from "./values.js";
+import { copyStructs, isCollection, isSame, isStruct, readPath } from "./values.js";
 
 interface Listener {
   readonly name: string;
   readonly path: Path;
   readonly handlers: TableHandlers<unknown>;
+  /** Whether the handlers follow the items of a list, or its indexes. */
+  readonly by: "item" | "index";
 }
 
 /** Calls a function of the application. A fault in it shows like any other that nobody caught, and keeps nothing else from happening. */
@@ -31,8 +33,8 @@ export class Listeners {
   constructor(private readonly tree: Tree) {}
 
   /** Adds handlers, and runs `add` for what is there. */
-  add(name: string, handlers: TableHandlers<unknown>): () => void {
-    const listener = { name, path: name ? name.split(".") : [], handlers };
+  add(name: string, handlers: TableHandlers<unknown>, by: Listener["by"] = "item"): () => void {
+    const listener = { name, path: name ? name.split(".") : [], handlers, by };
     this.#all.add(listener);
     const slots = Array.from(this.tree.slots.values());
     for (const slot of slots) if (isOf(slot.table, listener)) this.#call(listener, "add", slot);
@@ -46,9 +48,10 @@ export class Listeners {
 
   /** Applies the changes, and returns a function that calls the handlers. */
   apply(changes: readonly Change[]): () => void {
+    this.tree.repair(changes);
     const listeners = Array.from(this.#all);
     const befores = listeners.length ? this.#befores(changes, listeners) : new Map<Slot, unknown>();
-    const names = listeners.map(({ name }) => name);
+    const names = listeners.filter(({ by }) => by === "item").map(({ name }) => name);
     const touched = names.length ? listChanges(this.tree, changes, names) : [];
     const comings: [is: "add" | "remove", slot: Slot][] = [];
     for (const change of changes) {
@@ -57,20 +60,22 @@ export class Listeners {
     }
     const lists = touched.filter((list) => list.settle());
     const items = new Set(lists.flatMap((list) => list.slots));
+    const hears = (listener: Listener, slot: Slot) => isOf(slot.table, listener) && (listener.by === "index" || !items.has(slot));
     return () => {
       for (const [is, slot] of comings) {
-        if (!items.has(slot)) for (const listener of listeners) if (isOf(slot.table, listener)) this.#call(listener, is, slot);
+        for (const listener of listeners) if (hears(listener, slot)) this.#call(listener, is, slot);
       }
       for (const list of lists) {
         for (const listener of listeners) {
+          if (listener.by === "index") continue;
           if (isOf(list.table, listener)) list.tell(listener.handlers, (is, slot, before) => this.#call(listener, is, slot, before));
         }
       }
       for (const [slot, before] of befores) {
-        if (items.has(slot) || isSame(slot.value, before)) continue;
+        if (isSame(slot.value, before)) continue;
         for (const listener of listeners) {
           if (!slot.parent) this.#callForField(listener, slot.table, before, "change");
-          else if (isOf(slot.table, listener)) this.#call(listener, "change", slot, before);
+          else if (hears(listener, slot)) this.#call(listener, "change", slot, before);
         }
       }
     };
@@ -82,8 +87,8 @@ export class Listeners {
     const names = new Set(listeners.filter(({ handlers }) => handlers.change).map(({ name }) => name));
     for (const { entity } of changes) {
       for (let row: Entity | undefined = entity; row; row = row.table.key === "none" ? row.parent : undefined) {
-        const slot = row.isThere && (!row.parent || names.has(row.table.name)) && this.tree.slots.get(row);
-        if (slot && !befores.has(slot)) befores.set(slot, isStruct(slot.value) ? assignStructs({}, slot.value) : slot.value);
+        const slot = row.isThere && (!row.parent || names.has(row.table.name)) && this.tree.slotOf(row);
+        if (slot && !befores.has(slot)) befores.set(slot, isStruct(slot.value) ? copyStructs(slot.value) : slot.value);
       }
     }
     return befores;
@@ -103,7 +108,7 @@ export class Listeners {
   #callForField(listener: Listener, root: Table, rootBefore: unknown, cause: "add" | "change"): void {
     if (hasCollection(root, listener.name)) return;
     const [value, before] = [readPath(this.tree.root, listener.path), readPath(rootBefore, listener.path)];
-    if (isSame(value, before) || value instanceof Map || value instanceof Set || Array.isArray(value)) return;
+    if (isSame(value, before) || isCollection(value)) return;
     const slot = { parent: undefined, key: undefined, table: root, values: [], value };
     if (before === undefined) this.#call(listener, "add", slot);
     if (cause === "change") this.#call(listener, "change", slot, before);

@@ -8,7 +8,7 @@ import type { Change, Entity } from "./mirror.js";
 import type { Table } from "./schema.js";
 import { isStructRow, place, type Slot, type Tree } from "./tree.js";
 import type { TableHandlers } from "./types.js";
-import { assignStructs, isSame, readPath, type Struct, snapshot } from "./values.js";
+import { assignStructs, copyStructs, isSame, readPath, type Struct, snapshot } from "./values.js";
 
 type Call = (is: "add" | "change" | "remove", slot: Slot, before?: unknown) => void;
 
@@ -21,7 +21,7 @@ export function listChanges(tree: Tree, changes: readonly Change[], names: reado
       if (table.key !== "index" || !table.path.length || !names.includes(table.name)) continue;
       // Handlers for what is in the items know those by their places.
       if (names.some((name) => name.startsWith(`${table.name}.`))) continue;
-      const parent = tree.slots.get(entity.parent);
+      const parent = tree.slotOf(entity.parent);
       const array = readPath(parent?.value, table.path);
       if (!parent || !Array.isArray(array)) continue;
       const list = lists.get(array) ?? new ListChange(tree, entity.parent, table, array);
@@ -49,7 +49,7 @@ export class ListChange {
     private readonly tree: Tree,
     private readonly parent: Entity,
     readonly table: Table,
-    private readonly array: unknown[],
+    private array: unknown[],
   ) {
     this.#length = array.length;
     this.#arePlain = table.fields[0]?.path.length === 0;
@@ -67,7 +67,7 @@ export class ListChange {
     if (new Set(this.#places).size < entities.length) return false;
     if (entities.length === 1 && !this.#arePlain) return false;
     for (const entity of entities) {
-      const slot = this.tree.slots.get(entity);
+      const slot = this.tree.slotOf(entity);
       if (!slot) continue;
       if (slot.table !== this.table) return false;
       this.slots.push(slot);
@@ -79,8 +79,9 @@ export class ListChange {
 
   /** Finds the items after the changes were applied, and moves the objects of structs with them. Returns false if that cannot be done. */
   settle(): boolean {
-    const { array, table, tree } = this;
-    const slots = Array.from(this.#entities).flatMap((entity) => tree.slots.get(entity) ?? []);
+    const { table, tree } = this;
+    const array = this.#follow();
+    const slots = Array.from(this.#entities).flatMap((entity) => tree.slotOf(entity) ?? []);
     const places = this.#places.filter((at) => at < array.length);
     // Only damaged bytes leave gaps.
     const isDense = slots.length === places.length && places.length - this.#before.size === array.length - this.#length;
@@ -93,12 +94,16 @@ export class ListChange {
     for (const slot of slots) this.slots.push(slot);
     if (!isStructRow(table)) return true;
     const moved = slots.filter(({ key }) => origins.get(key as number) !== key);
-    for (const slot of moved) place(slot, [], assignStructs({}, slot.value as Struct));
+    for (const slot of moved) place(slot, [], copyStructs(slot.value as Struct));
     for (const slot of moved) {
       const [item] = this.#before.get(origins.get(slot.key as number) ?? -1) ?? [];
       if (item) place(slot, [], assignStructs(item as Struct, slot.value as Struct));
     }
-    for (const at of this.#gone) assignStructs(...(this.#before.get(at) as [Struct, Struct]));
+    for (const at of this.#gone) {
+      const [item, copy] = this.#before.get(at) as [Struct, Struct];
+      this.#before.set(at, [assignStructs(item, copy), copy]);
+    }
+    this.#follow();
     return true;
   }
 
@@ -116,7 +121,7 @@ export class ListChange {
       const [left, entered] = [new Set(gone), new Set(came)];
       [gone, came] = [gone.filter((at) => !entered.has(at)), came.filter((at) => !left.has(at))];
     }
-    const parent = this.tree.slots.get(this.parent);
+    const parent = this.tree.slotOf(this.parent);
     const tell = (is: "add" | "change" | "remove", key: number, value: unknown, before?: unknown) =>
       call(is, { parent, key, table, values: [], value }, before);
     const replace = (at: number, item: unknown, held: unknown) => {
@@ -132,6 +137,13 @@ export class ListChange {
     for (const [nth, at] of came.entries()) tell("add", end + nth, array[at]);
     for (const at of this.#places) if (at < end) replace(at, array[at], was(at)[1]);
     for (const [nth, at] of came.entries()) replace(end + nth, array[end + nth], array[at]);
+  }
+
+  /** Returns the list's array, which writes have replaced if it was frozen. */
+  #follow(): unknown[] {
+    const array = readPath(this.tree.slotOf(this.parent)?.value, this.table.path);
+    if (Array.isArray(array)) this.array = array;
+    return this.array;
   }
 }
 

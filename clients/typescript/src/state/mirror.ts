@@ -3,7 +3,7 @@
 // application; `Tree` does that from its changes.
 
 import type { Copy, Row, Rows } from "./copy.js";
-import { type Layout, readField, type Table } from "./schema.js";
+import { type Field, type Layout, readField, type Table } from "./schema.js";
 import type { Key } from "./types.js";
 import { isSame } from "./values.js";
 
@@ -19,6 +19,9 @@ export interface Entity {
   isThere: boolean;
   /** The entities below this one, by their tables' ids and their keys. */
   children: Map<string, Map<Key, Entity>> | undefined;
+  /** The world's two trees cache the entity's slots here. */
+  live: unknown;
+  past: unknown;
 }
 
 export interface Change {
@@ -60,7 +63,7 @@ export class Mirror {
     const changes: Change[] = [];
     for (const table of (this.layout as Layout).tables) {
       const { all, changed, added } = copy.tables[table.index] as Rows;
-      if (isStep) for (const row of changed) this.#update(this.#entities.get(row), table, row, copy.time, changes);
+      if (isStep) for (const row of changed) this.#update(this.#entityOf(row), table, row, copy.time, changes);
       for (const row of isStep ? added : all) this.#add(table, row, copy.time, changes, isStep);
     }
     return missing.length ? removals(missing).concat(changes) : changes;
@@ -103,7 +106,7 @@ export class Mirror {
   #forgetAll(): Entity[] {
     const missing = this.all().slice(1);
     for (const entity of missing) entity.isThere = false;
-    this.#entities.clear();
+    this.#entities = new Map();
     return missing;
   }
 
@@ -118,24 +121,51 @@ export class Mirror {
       entity.isThere = true;
       this.#update(entity, table, row, time, changes);
     } else {
-      const values = table.fields.map((field) => readField(field, row.words, row.blobs));
-      entity = { parent, key: row.key, table, values, changedAt: time, isThere: true, children: undefined };
+      const values = valuesOf(table, row);
+      entity = {
+        parent,
+        key: row.key,
+        table,
+        values,
+        changedAt: time,
+        isThere: true,
+        children: undefined,
+        live: undefined,
+        past: undefined,
+      };
       if (siblings) siblings.set(row.key, entity);
       else this.root = entity;
       changes.push({ is: "add", entity, table, values, since: time });
     }
     this.#entities.set(row, entity);
+    row.entity = entity;
+    row.cachedFrom = this.#entities;
   }
 
-  #update(entity: Entity | undefined, table: Table, { words, blobs }: Row, time: number, changes: Change[]): void {
+  #entityOf(row: Row): Entity | undefined {
+    return row.cachedFrom === this.#entities ? (row.entity as Entity) : this.#entities.get(row);
+  }
+
+  #update(entity: Entity | undefined, table: Table, row: Row, time: number, changes: Change[]): void {
     if (!entity) return;
-    const values = table.fields.map((field) => readField(field, words, blobs));
-    if (table === entity.table && values.every((value, index) => isSame(value, entity.values[index]))) return;
+    const values = valuesOf(table, row);
+    if (table === entity.table && areSame(values, entity.values)) return;
     changes.push({ is: "change", entity, table, values, since: entity.changedAt });
     entity.table = table;
     entity.values = values;
     entity.changedAt = time;
   }
+}
+
+function valuesOf({ fields }: Table, { words, blobs }: Row): unknown[] {
+  const values = new Array(fields.length);
+  for (let at = 0; at < fields.length; at++) values[at] = readField(fields[at] as Field, words, blobs);
+  return values;
+}
+
+function areSame(values: readonly unknown[], others: readonly unknown[]): boolean {
+  for (let at = 0; at < values.length; at++) if (!isSame(values[at], others[at])) return false;
+  return true;
 }
 
 function childrenOf(parent: Entity, { id }: Table): Map<Key, Entity> {

@@ -54,13 +54,14 @@ export function fadeOut(errors: number[], leaves: readonly Leaf[], fade: number)
   }
 }
 
-/** Moves the smooth fields of a row by a multiple of these ways. */
-export function shift(row: Struct, leaves: readonly Leaf[], ways: readonly number[], times: number): void {
+/** Moves the smooth fields of a row by a multiple of these ways. Returns the row or its successor. */
+export function shift(row: Struct, leaves: readonly Leaf[], ways: readonly number[], times: number): Struct {
   for (const [at, { field, path }] of leaves.entries()) {
     const way = ways[at];
     const value = way && readPath(row, path);
-    if (way && typeof value === "number") writePath(row, path, moved(field, value, way * times));
+    if (way && typeof value === "number") row = writePath(row, path, moved(field, value, way * times));
   }
+  return row;
 }
 
 /** Returns the movement between two values, if it is one that is blended. */

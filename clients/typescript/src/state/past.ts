@@ -20,7 +20,7 @@ export class Past {
 
   /** Begins with these entities, parents first. */
   constructor(blanks: Blanks, entities: readonly Entity[]) {
-    this.tree = new Tree(blanks);
+    this.tree = new Tree(blanks, "past");
     for (const entity of entities) this.tree.apply({ is: "add", entity, table: entity.table, values: entity.values, since: 0 });
   }
 
@@ -33,6 +33,7 @@ export class Past {
   reach(time: number): void {
     for (let frame = this.#frames[0]; frame && frame.time <= time; frame = this.#frames[0]) {
       this.#frames.shift();
+      this.tree.repair(frame.changes);
       for (const change of frame.changes) this.tree.apply(change);
     }
   }
@@ -50,7 +51,7 @@ export class Past {
   }
 
   #blend({ entity, table, values }: Change, part: number): void {
-    const slot = this.tree.slots.get(entity);
+    const slot = this.tree.slotOf(entity);
     if (slot?.table !== table) return;
     for (let at = 0; at < values.length; at++) {
       const field = table.fields[at] as Field;

@@ -1,6 +1,7 @@
 // Rows ahead of the server: each input moves them here at once, and is kept until a frame shows it. Each frame replays the others on the
 // server's rows. Pure: it is told the time, and its world sends the inputs. Its scope says whether `#row` is one row or the whole state.
 
+import { bindMembers, keepWritable } from "../handles.js";
 import type { SeatInput } from "../port.js";
 import { fadeOf, Motion } from "./motion.js";
 import type { Scope } from "./scope.js";
@@ -76,6 +77,8 @@ export class Predictor<Row, Input> implements Prediction<Row, Input>, RowsPredic
     hz: number,
     private readonly tick?: (row: Row) => unknown,
   ) {
+    bindMembers(this);
+    keepWritable(this);
     this.#stepMs = 1000 / hz;
     this.#aheadMax = Math.min(Math.max(AHEAD_MS / this.#stepMs, 4), AHEAD_MAX);
   }
@@ -160,6 +163,7 @@ export class Predictor<Row, Input> implements Prediction<Row, Input>, RowsPredic
   #predict(controls: Input): void {
     const input = this.host.send(controls, (isApplied) => this.#settled(input, isApplied));
     if (!input || !this.#row) return;
+    this.#row = (this.#scope as Scope).thaw(this.#row);
     // The step may make any row a predicted one.
     const before = this.#read("all");
     const expected = this.#apply(input.data, before);

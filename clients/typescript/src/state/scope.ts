@@ -1,11 +1,12 @@
 // What a prediction covers: one row, or the player's rows of several tables. Pure. A scope copies and rounds what the step function gets, and
 // lists the rows in it that are drawn ahead of the server. It is made for one schema.
 
+import { put } from "./edits.js";
 import type { Entity } from "./mirror.js";
 import { defaultOf, type Field, type Path, roundField, type Table } from "./schema.js";
 import { isStructRow } from "./tree.js";
 import type { Key } from "./types.js";
-import { assignStructs, isStruct, put, readPath, type Struct, snapshot, writePath } from "./values.js";
+import { assignStructs, isStruct, readPath, type Struct, snapshot, thaw, writePath } from "./values.js";
 
 /** A field of a row, or of a struct in it. */
 export interface Leaf {
@@ -37,6 +38,8 @@ export interface Scope {
   readonly parts: readonly Part[];
   /** Returns a copy of the server's value that the step function may change. `last` is the copy before. */
   copy(truth: Struct, last: Struct | undefined): Struct;
+  /** Returns a copy in which nothing is frozen: the same one, unless the application has frozen it. */
+  thaw(copy: Struct): Struct;
   round(value: Struct): void;
   /** Returns the predicted rows in a value, by an id that outlasts the schema; or `all` rows of their tables. */
   bodies(value: Struct, which?: "all"): Map<string, Body>;
@@ -48,6 +51,7 @@ export function rowScope(table: Table): Scope {
   return {
     parts: [part],
     copy: (truth, last) => assignStructs(last ?? {}, snapshot(truth)),
+    thaw,
     round: (row) => roundRow(table, row),
     bodies: (row) => new Map([["", { part, key: undefined, row, entity: undefined }]]),
   };
@@ -59,6 +63,7 @@ export function stateScope(root: Entity, names: readonly string[], seat: number)
   return {
     parts,
     copy: copyOnUse,
+    thaw: (state) => thaw(state, (copy, name) => !!Object.getOwnPropertyDescriptor(copy, name)?.get && Object.isExtensible(copy)),
     round(state) {
       for (const part of parts) roundPart(part, state);
     },
@@ -103,11 +108,15 @@ export function rowsOf({ table, leaves }: Part, state: Struct): Map<Key, Struct>
 function copyOnUse(state: Struct): Struct {
   const copy: Struct = {};
   for (const name in state) {
+    // A frozen or sealed copy keeps its accessors.
+    let own: { value: unknown } | undefined;
     const set = (value: unknown) => {
-      Object.defineProperty(copy, name, { value, writable: true });
+      own = { value };
+      Reflect.defineProperty(copy, name, { value, writable: true });
       return value;
     };
-    Object.defineProperty(copy, name, { get: () => set(snapshot(state[name])), set, enumerable: true, configurable: true });
+    const get = () => (own ? own.value : set(snapshot(state[name])));
+    Object.defineProperty(copy, name, { get, set, enumerable: true, configurable: true });
   }
   return copy;
 }
@@ -124,7 +133,7 @@ function roundPart(part: Part, state: Struct): void {
     // A row that the step function has made may be of a class, and may lack fields. The server's will be a plain and whole one.
     let row = given;
     for (const field of table.fields) if (readPath(row, field.path) === undefined) row = filled(row, field.path, field) as Struct;
-    roundRow(table, row);
+    row = roundRow(table, row) as Struct;
     if (table.key === "none") writePath(state, table.path, row);
     else rows.set(key, row);
   }
@@ -134,8 +143,7 @@ function roundPart(part: Part, state: Struct): void {
 function filled(value: unknown, [name, ...rest]: Path, field: Field): unknown {
   if (name === undefined) return value ?? defaultOf(field);
   const struct = isStruct(value) ? value : { ...(value as Struct) };
-  put(struct, name, filled(readPath(struct, [name]), rest, field));
-  return struct;
+  return put(struct, name, filled(readPath(struct, [name]), rest, field));
 }
 
 /** Throws a `TypeError` for a key of the wrong type. */
@@ -144,8 +152,8 @@ export function needKey(table: Table, key: unknown): void {
   throw new TypeError(`the keys of "${table.name}" are ${table.key === "text" ? "texts" : "numbers"}, not ${JSON.stringify(key)}`);
 }
 
-/** A field with a rule of its own is a table with at most one row. */
-function leavesOf({ fields, children }: Table, prefix: Path): Leaf[] {
+/** Returns the fields of a table's rows. A field with a rule of its own is a table with at most one row. */
+export function leavesOf({ fields, children }: Table, prefix: Path): Leaf[] {
   return [
     ...fields.map((field) => leafOf(field, prefix)),
     ...children.flatMap((child) => (child.key === "none" ? leavesOf(child, [...prefix, ...child.path]) : [])),
@@ -160,7 +168,7 @@ function leafOf(field: Field, prefix: Path): Leaf {
 function roundRow({ fields, children }: Table, row: unknown): unknown {
   const round = (path: Path, how: (value: unknown) => unknown) => {
     if (!path.length) row = how(row);
-    else if (isStruct(row)) writePath(row, path, how(readPath(row, path)));
+    else if (isStruct(row)) row = writePath(row, path, how(readPath(row, path)));
   };
   for (const field of fields) round(field.path, (value) => roundField(field, value));
   for (const child of children) round(child.path, (rows) => roundRows(child, rows));
@@ -170,6 +178,6 @@ function roundRow({ fields, children }: Table, row: unknown): unknown {
 function roundRows(table: Table, rows: unknown): unknown {
   if (table.key === "none") return rows === undefined ? rows : roundRow(table, rows);
   if (rows instanceof Map) for (const [key, row] of rows) rows.set(key, roundRow(table, row));
-  else if (Array.isArray(rows)) for (const [index, row] of rows.entries()) rows[index] = roundRow(table, row);
+  else if (Array.isArray(rows)) for (const [index, row] of rows.entries()) rows = put(rows as unknown[], index, roundRow(table, row));
   return rows;
 }

@@ -5,9 +5,9 @@ import type { Entity } from "./mirror.js";
 import { fadeOf, fadeOut, type Motion, shift, wayOf } from "./motion.js";
 import type { Table } from "./schema.js";
 import { type Part, rowsOf } from "./scope.js";
-import { type Slot, show, type Tree } from "./tree.js";
+import { hide, place, type Slot, show, type Tree } from "./tree.js";
 import type { Key } from "./types.js";
-import { assignAll, readPath, type Struct, writePath } from "./values.js";
+import { assignAll, readPath, type Struct } from "./values.js";
 
 /** The rows of a `predictRows`, as they are to be drawn in this frame. */
 export interface Drawing {
@@ -19,7 +19,7 @@ export interface Drawing {
 
 /** A row that is predicted, or has just been. */
 interface Stand {
-  readonly object: Struct;
+  object: Struct;
   /** None once the row follows the past again. */
   motion: Motion | undefined;
   entity: Entity | undefined;
@@ -55,11 +55,11 @@ export class Screen {
 
   /** Shows a row of the past with these values. Without any it stays as it was drawn last. */
   coverRow(entity: Entity, values: Struct | undefined): void {
-    const slot = this.tree.slots.get(entity);
+    const slot = this.tree.slotOf(entity);
     if (!slot || !(values || this.#objects.has(entity))) return;
     const object = this.#takeOver(entity);
     this.#covered.add(entity);
-    show(slot, values ? assignAll(object, values) : object);
+    this.#show(entity, slot, values ? assignAll(object, values) : object);
   }
 
   /** Shows the rows of a prediction. Without a drawing the past is shown in their place. */
@@ -79,17 +79,27 @@ export class Screen {
       stands.part = part;
       const motions = drawing.motions.filter(({ body }) => body.part === part);
       if (part.table.parent) this.#coverTable(stands, motions, rowsOf(part, drawing.state));
-      else for (const { path } of part.leaves) writePath(this.tree.root, path, readPath(motions[0]?.drawn, path));
+      else for (const { path } of part.leaves) place(this.#root, path, readPath(motions[0]?.drawn, path));
     }
   }
 
   /** Ends a drawing: the objects that no prediction has filled follow the past. */
   end(): void {
     for (const [entity, object] of this.#objects) {
-      const slot = this.tree.slots.get(entity);
+      const slot = this.tree.slotOf(entity);
       if (!slot) this.#objects.delete(entity);
-      else if (!this.#covered.has(entity)) show(slot, assignAll(object, slot.value));
+      else if (!this.#covered.has(entity)) this.#show(entity, slot, assignAll(object, slot.value));
     }
+    for (const entity of this.#covered) (this.tree.slotOf(entity) as Slot).isCovered = true;
+  }
+
+  get #root(): Slot {
+    return this.tree.slots.values().next().value as Slot;
+  }
+
+  #show(entity: Entity, slot: Slot, object: Struct): void {
+    this.#objects.set(entity, object);
+    show(slot, object);
   }
 
   #coverTable(stands: Stands, motions: readonly Motion[], predicted: ReadonlyMap<Key, Struct>): void {
@@ -98,7 +108,7 @@ export class Screen {
     const ahead = new Map(motions.map((motion) => [motion.body.key, motion]));
     for (const key of new Set([pasts, ahead, rows].flatMap((map) => Array.from(map.keys())))) {
       const [past, motion, last] = [pasts.get(key), ahead.get(key), rows.get(key)];
-      const slot = past && this.tree.slots.get(past);
+      const slot = past && this.tree.slotOf(past);
       const isLast = !!last && (last.entity ?? past) === past;
       if (!motion && !predicted.has(key) && slot && ((isLast && last.motion) || part.owns(slot.value, key))) {
         // The row is gone in the present, so the past must not bring it back.
@@ -110,9 +120,9 @@ export class Screen {
       const stand = motion ? this.#lead(last, motion, past) : this.#release(part, isLast ? last : undefined, past);
       if (stand) {
         rows.set(key, stand);
+        stand.object = shift(stand.object, part.leaves, stand.offsets, 1);
         if (past) this.#covered.add(past);
         if (past && past === stand.entity) this.#takeOver(past, stand.object);
-        shift(stand.object, part.leaves, stand.offsets, 1);
         this.#put(part.table, key, stand.object);
       } else if (!slot && last?.motion && predicted.has(key)) {
         // The row has left the prediction before the past has it.
@@ -131,22 +141,22 @@ export class Screen {
     if (stand?.motion !== motion) {
       stand = { object: {}, motion, entity, offsets: [] };
       if (past && past === entity) {
-        const offsets = offsetsOf(part, motion.drawn, last?.entity === past ? last.object : this.tree.slots.get(past)?.value);
+        const offsets = offsetsOf(part, motion.drawn, last?.entity === past ? last.object : this.tree.slotOf(past)?.value);
         stand = { object: this.#takeOver(past), motion, entity, offsets };
       }
     }
     stand.entity = entity;
-    assignAll(stand.object, motion.drawn);
+    stand.object = assignAll(stand.object, motion.drawn);
     return stand;
   }
 
   /** Returns the stand of a row that follows the past again, with its values, until it has got there. */
   #release(part: Part, stand: Stand | undefined, past: Entity | undefined): Stand | undefined {
-    const slot = past && this.tree.slots.get(past);
+    const slot = past && this.tree.slotOf(past);
     if (!stand || !slot) return undefined;
     if (stand.motion) Object.assign(stand, { motion: undefined, entity: past, offsets: offsetsOf(part, slot.value, stand.object) });
     else if (!stand.offsets.some((offset) => Math.abs(offset) > 1e-6)) return undefined;
-    assignAll(stand.object, slot.value);
+    stand.object = assignAll(stand.object, slot.value);
     return stand;
   }
 
@@ -161,7 +171,7 @@ export class Screen {
 
   /** Returns the object that is shown for a row of the past: the past's own until now, or that of a spawned row. */
   #takeOver(entity: Entity, spawned?: Struct): Struct {
-    const slot = this.tree.slots.get(entity) as Slot;
+    const slot = this.tree.slotOf(entity) as Slot;
     const object = spawned ?? this.#objects.get(entity) ?? (slot.value as Struct);
     this.#objects.set(entity, object);
     if (object !== slot.value) return object;
@@ -180,13 +190,11 @@ export class Screen {
   }
 
   /** Sets or removes a row of a top-level table. After an upgrade the past may lack the table for a moment. */
-  #put({ id, key: keys, path }: Table, key: Key, row: unknown): void {
-    const { root, slots } = this.tree;
-    if (!(slots.values().next().value as Slot).table.children.some((table) => table.id === id)) return;
-    const rows = readPath(root, path) as Map<Key, unknown>;
-    if (keys === "none") writePath(root, path, row);
-    else if (row) rows.set(key, row);
-    else rows.delete(key);
+  #put(table: Table, key: Key, row: unknown): void {
+    const parent = this.#root;
+    if (!parent.table.children.some(({ id }) => id === table.id)) return;
+    if (row) show({ parent, table, key }, row);
+    else hide({ parent, table, key });
   }
 }
 

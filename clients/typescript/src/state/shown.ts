@@ -1,10 +1,11 @@
 // The handlers of `world.onShown`. It compares each drawing with the one before, and knows nothing of frames or predictions. So the handlers
 // hear of exactly the rows that are drawn, and nothing piles up while nothing is drawn.
 
+import { identityOf } from "./edits.js";
 import { guarded } from "./listeners.js";
 import type { Path } from "./schema.js";
 import type { Key, TableHandlers } from "./types.js";
-import { assignStructs, isSame, isStruct, readPath, type Struct } from "./values.js";
+import { copyStructs, isCollection, isSame, isStruct, readPath, type Struct } from "./values.js";
 
 /** A row that the handlers have heard of. */
 interface Known {
@@ -46,7 +47,7 @@ export class ShownListeners {
     for (const listener of Array.from(listeners).sort((one, other) => one.path.length - other.path.length)) {
       const { handlers, rows: last } = listener;
       listener.rows = new Map();
-      visit(root, listener.path, [], root, (holder, id, row, key, parents) => {
+      visit(root, listener.path, [], identityOf(root), (holder, id, row, key, parents) => {
         const known = last.get(holder)?.get(id);
         last.get(holder)?.delete(id);
         let before = known?.before;
@@ -54,7 +55,7 @@ export class ShownListeners {
           const was = before;
           if (known) changes.push([listener, () => handlers.change?.(row, key, was, parents.slice())]);
           else adds.push([listener, () => handlers.add?.(row, key, parents.slice())]);
-          before = handlers.change && isStruct(row) ? assignStructs({}, row) : row;
+          before = handlers.change && isStruct(row) ? copyStructs(row) : row;
         }
         const siblings = listener.rows.get(holder) ?? new Map();
         listener.rows.set(holder, siblings.set(id, Object.assign(known ?? {}, { row, key, parents, before })));
@@ -75,17 +76,16 @@ type Found = (holder: unknown, id: unknown, row: unknown, key: Key, parents: rea
 
 /** Finds the rows at a path below a value. A list of lists has one name, which means the outer one. */
 function visit(value: unknown, path: Path, parents: readonly Key[], holder: unknown, found: Found): void {
-  const isCollection = value instanceof Map || value instanceof Set || Array.isArray(value);
   if (value === undefined) return;
-  if (!isCollection) {
-    if (path.length) visit(readPath(value, path.slice(0, 1)), path.slice(1), parents, value, found);
+  if (!isCollection(value)) {
+    if (path.length) visit(readPath(value, path.slice(0, 1)), path.slice(1), parents, identityOf(value), found);
     else found(holder, idOf(value, undefined), value, undefined, parents);
     return;
   }
   const counts = new Map<string, number>();
   for (const [key, row] of value.entries()) {
     if (row === undefined) continue;
-    if (path.length) visit(row, path, [...parents, key], row, found);
+    if (path.length) visit(row, path, [...parents, key], identityOf(row), found);
     else if (Array.isArray(value) && idOf(row, key) === key) {
       const nth = counts.get(String(row)) ?? 0;
       counts.set(String(row), nth + 1);
@@ -95,5 +95,5 @@ function visit(value: unknown, path: Path, parents: readonly Key[], holder: unkn
 }
 
 function idOf(row: unknown, key: unknown): unknown {
-  return typeof row === "object" && !(row instanceof Uint8Array) ? row : key;
+  return typeof row === "object" && !(row instanceof Uint8Array) ? identityOf(row) : key;
 }

@@ -1,6 +1,10 @@
 // The application's objects for a set of entities: structs, maps, sets and lists, changed in place. Pure. A world has one tree for the
 // newest state and one for the past that it shows.
+//
+// The slots are the truth, since the application may freeze or change the objects. A frozen object is replaced when it has to change, and so
+// are the frozen ones above it.
 
+import { drop, dropKey, edit, put, putKey } from "./edits.js";
 import type { Change, Entity } from "./mirror.js";
 import { defaultOf, type Field, type Layout, layOut, type Path, type SchemaJson, type Table } from "./schema.js";
 import type { Key, Schema } from "./types.js";
@@ -8,13 +12,18 @@ import { deletePath, isStruct, readPath, type Struct, writePath } from "./values
 
 /** An entity's place in a tree. */
 export interface Slot {
+  readonly tree?: Tree;
   readonly parent: Slot | undefined;
   readonly key: Key;
   table: Table;
   values: readonly unknown[];
   /** The row as the application sees it: a struct, a plain value or a collection. */
   value: unknown;
+  /** Whether a prediction decides what is shown in the row's place. */
+  isCovered?: boolean;
 }
+
+type Place = Pick<Slot, "parent" | "table" | "key">;
 
 /** Returns a new row with the defaults of the page's own schema, if that has the table. */
 export type Blanks = (table: Table) => Struct;
@@ -26,8 +35,8 @@ export function blanksOf(schema: Schema<unknown> | undefined, server: () => Layo
   return (table) => {
     if (!own && schema && !table.parent) {
       const [root, viewers] = [schema.create(), server()?.viewers];
-      if (viewers) deletePath(root, viewers);
-      return isStruct(root) ? root : {};
+      const seen = viewers ? deletePath(root, viewers) : root;
+      return isStruct(seen) ? seen : {};
     }
     const blank = {};
     const { fields = [], children = [] } = own?.get(table.id) ?? {};
@@ -39,15 +48,38 @@ export function blanksOf(schema: Schema<unknown> | undefined, server: () => Layo
 }
 
 export class Tree {
-  readonly root: Struct = {};
   readonly slots = new Map<Entity, Slot>();
+  #root: Slot | undefined;
 
-  constructor(private readonly blanks: Blanks) {}
+  constructor(
+    private readonly blanks: Blanks,
+    private readonly of: "live" | "past" = "live",
+  ) {}
+
+  get root(): Struct {
+    return (this.#root?.value ?? {}) as Struct;
+  }
+
+  /** Returns what `slots` has for the entity, usually without the cost of a lookup. */
+  slotOf(entity: Entity): Slot | undefined {
+    const cached = (this.of === "live" ? entity.live : entity.past) as Slot | undefined;
+    return cached?.tree === this ? cached : this.slots.get(entity);
+  }
+
+  /** Puts all rows back if the application has moved or removed one that these changes rely on, as by sorting a list. Call it before them. */
+  repair(changes: readonly Change[]): void {
+    if (this.#isReadyFor(changes)) return;
+    for (const slot of this.slots.values()) {
+      show(slot, slot.value);
+      this.write(slot);
+      for (const child of slot.table.children) place(slot, child.path, emptied(child, readPath(slot.value, child.path)));
+    }
+  }
 
   /** Returns the slot that has changed, also if it is gone. */
   apply({ is, entity, table, values }: Change): Slot | undefined {
     if (is === "add") return this.#add(entity, table, values);
-    const slot = this.slots.get(entity);
+    const slot = this.slotOf(entity);
     if (!slot) return undefined;
     if (is === "change") {
       if (table !== slot.table) this.#reshape(slot, table);
@@ -56,23 +88,59 @@ export class Tree {
       return slot;
     }
     this.slots.delete(entity);
+    entity[this.of] = undefined;
     // A row that is removed keeps its children, for the handlers.
-    if (is === "remove") unmount(slot);
+    if (is === "remove") hide(slot);
     return slot;
   }
 
   /** Gives the slot's object its values. */
   write(slot: Slot): void {
     const { fields, isSet } = slot.table;
-    for (let at = 0; at < fields.length; at++) place(slot, (fields[at] as Field).path, isSet ? slot.key : slot.values[at]);
+    if (fields[0]?.path.length === 0) return mount(slot, isSet ? slot.key : slot.values[0]);
+    const { values } = slot;
+    let row = slot.value as Struct;
+    for (let at = 0; at < fields.length; at++) {
+      const { path } = fields[at] as Field;
+      row = path.length === 1 ? put(row, path[0] as string, values[at]) : writePath(row, path, values[at]);
+    }
+    if (row !== slot.value) mount(slot, row);
+  }
+
+  #isReadyFor(changes: readonly Change[]): boolean {
+    // Most changes are of the same map as the one before, which is then looked up once.
+    let last: Slot | undefined;
+    let rows: Map<Key, unknown> | undefined;
+    for (const change of changes) {
+      const slot = this.slotOf(change.entity);
+      if (!slot) {
+        if (!this.#hasPlaceFor(change)) return false;
+      } else if (slot.parent !== last?.parent || slot.table !== last?.table || rows?.get(slot.key) !== slot.value) {
+        if (!isInPlace(slot)) return false;
+        const found = slot.table.key !== "index" && readPath(slot.parent?.value, slot.table.path);
+        rows = found instanceof Map ? found : undefined;
+        last = slot;
+      }
+    }
+    return true;
+  }
+
+  #hasPlaceFor({ entity, table }: Change): boolean {
+    const parent = entity.parent && this.slotOf(entity.parent);
+    if (!parent || parent.table !== table.parent) return true;
+    if (table.key !== "none" && !isKindOf(table, readPath(parent.value, table.path))) return false;
+    const previous = table.key === "index" && entity.parent?.children?.get(table.id)?.get((entity.key as number) - 1);
+    return isInPlace((previous && this.slotOf(previous)) || parent);
   }
 
   #add(entity: Entity, table: Table, values: readonly unknown[]): Slot | undefined {
-    const parent = entity.parent && this.slots.get(entity.parent);
+    const parent = entity.parent && this.slotOf(entity.parent);
     if (entity.parent && !parent) return undefined;
-    const slot: Slot = { parent, key: entity.key, table, values, value: undefined };
+    const slot: Slot = { tree: this, parent, key: entity.key, table, values, value: undefined, isCovered: false };
     this.slots.set(entity, slot);
+    entity[this.of] = slot;
     if (isStructRow(table)) mount(slot, parent ? this.blanks(table) : fill(this.root, this.blanks(table)));
+    if (!parent) this.#root = slot;
     this.write(slot);
     for (const child of table.children) place(slot, child.path, emptyOf(child));
     return slot;
@@ -91,10 +159,10 @@ export class Tree {
         if (lost < 0) continue;
         const prefix = path.slice(0, lost + 1);
         const value = readPath(blank, prefix);
-        if (value === undefined) deletePath(slot.value, prefix);
-        else writePath(slot.value, prefix, value);
+        if (value === undefined) mount(slot, deletePath(slot.value, prefix));
+        else place(slot, prefix, value);
       }
-      fill(slot.value as Struct, blank);
+      mount(slot, fill(slot.value as Struct, blank));
     }
     for (const child of table.children) if (!old.children.some(({ id }) => id === child.id)) place(slot, child.path, emptyOf(child));
   }
@@ -107,18 +175,29 @@ export function isStructRow({ fields, children }: Table): boolean {
 
 /** Sets what is at a path of the slot's row. The empty path is the row itself. */
 export function place(slot: Slot, path: Path, value: unknown): void {
-  if (path.length) writePath(slot.value, path, value);
-  else mount(slot, value);
+  if (!path.length) return mount(slot, value);
+  const row = path.length === 1 ? put(slot.value as Struct, path[0] as string, value) : writePath(slot.value, path, value);
+  if (row !== slot.value) mount(slot, row);
 }
 
 /** Puts a value in the place that the slot has in its parent. The slot's own value stays as it is. */
-export function show({ parent, table, key }: Slot, value: unknown): void {
+export function show({ parent, table, key }: Place, value: unknown): void {
   if (!parent) return;
   if (table.key === "none") return place(parent, table.path, value);
-  const collection = readPath(parent.value, table.path);
-  if (collection instanceof Map) collection.set(key, value);
-  else if (collection instanceof Set) collection.add(key);
-  else if (Array.isArray(collection) && table.key === "index") collection[key as number] = value;
+  const rows = readPath(parent.value, table.path);
+  if (!isKindOf(table, rows)) return;
+  const written = Array.isArray(rows) ? put(rows, key as number, value) : putKey(rows, key, value);
+  if (written !== rows) place(parent, table.path, written);
+}
+
+/** Empties the place that a slot has in its parent. */
+export function hide({ parent, table, key }: Place): void {
+  if (!parent) return;
+  if (table.key === "none") return place(parent, table.path, undefined);
+  const rows = readPath(parent.value, table.path);
+  if (!isKindOf(table, rows)) return;
+  const written = Array.isArray(rows) ? trimmed(drop(rows, key as number)) : dropKey(rows, key);
+  if (written !== rows) place(parent, table.path, written);
 }
 
 function mount(slot: Slot, value: unknown): void {
@@ -126,15 +205,32 @@ function mount(slot: Slot, value: unknown): void {
   show(slot, value);
 }
 
-function unmount(slot: Slot): void {
-  const { parent, table, key } = slot;
-  if (table.key === "none") return show(slot, undefined);
-  const collection = readPath(parent?.value, table.path);
-  if (collection instanceof Map || collection instanceof Set) collection.delete(key);
-  else if (Array.isArray(collection) && table.key === "index") {
-    delete collection[key as number];
-    while (collection.length && !(collection.length - 1 in collection)) collection.pop();
+function trimmed(list: unknown[]): unknown[] {
+  let { length } = list;
+  while (length && !(length - 1 in list)) length -= 1;
+  return put(list, "length", length);
+}
+
+/** Returns whether a row and those above it are where the tree has put them. */
+function isInPlace(slot: Slot | undefined): boolean {
+  if (!slot?.parent || slot.isCovered) return true;
+  const { parent, table, key, value } = slot;
+  let found = parent.value;
+  for (const name of table.path) found = (found as Struct | undefined)?.[name];
+  if (table.key !== "none") {
+    if (!isKindOf(table, found)) return false;
+    found = found instanceof Map ? found.get(key) : found instanceof Set ? found.has(key) && key : found[key as number];
   }
+  return Object.is(found, value) && isInPlace(parent);
+}
+
+function isKindOf({ key, isSet }: Table, rows: unknown): rows is Map<unknown, unknown> | Set<unknown> | unknown[] {
+  return key === "index" ? Array.isArray(rows) : isSet ? rows instanceof Set : rows instanceof Map;
+}
+
+function emptied(table: Table, rows: unknown): unknown {
+  if (table.key === "none" || !isKindOf(table, rows)) return emptyOf(table);
+  return Array.isArray(rows) ? put(rows, "length", 0) : edit(rows, (own) => own.clear());
 }
 
 function emptyOf({ key, isSet }: Table): unknown {
@@ -149,8 +245,8 @@ function startsWith(path: Path, prefix: Path): boolean {
 function fill(struct: Struct, blank: Struct): Struct {
   for (const name in blank) {
     const [own, value] = [readPath(struct, [name]), blank[name]];
-    if (own === undefined) writePath(struct, [name], value);
-    else if (isStruct(own) && isStruct(value)) fill(own, value);
+    if (own === undefined) struct = put(struct, name, value);
+    else if (isStruct(own) && isStruct(value)) struct = put(struct, name, fill(own, value));
   }
   return struct;
 }

@@ -29,6 +29,9 @@ export interface TableHandlers<Row, K = Key> {
   remove?(row: Row, key: K, parents: Key[]): void;
 }
 
+/** Gets a field's new and previous value, and the keys of its row. `before` is undefined for a row that is new to the handler. */
+export type FieldHandler<Value, K = Key> = (value: Value, before: Value | undefined, key: K, parents: Key[]) => void;
+
 /** The number and size of a match's frames since their last schema. */
 export interface Traffic {
   frames: number;
@@ -78,6 +81,26 @@ export type KeyOf<V, Name> =
           : At<V, Name> extends ReadonlySet<infer K>
             ? K
             : undefined;
+
+/** The fields that `world.onField` takes of a row: `hp`, `pos` or `pos.x`, but no map or list. */
+export type FieldOf<Row> =
+  IsAny<Row> extends true
+    ? string
+    : Row extends Leaf | Collection | undefined | null
+      ? never
+      : { [N in keyof Row & string]-?: NonNullable<Row[N]> extends Collection ? never : N | `${N}.${FieldOf<Row[N]>}` }[keyof Row & string];
+
+/** The type of a row's field. It includes `undefined` if a struct on the way may be absent. */
+export type ValueOf<Row, Field> =
+  IsAny<Row> extends true
+    ? AnyState
+    : Row extends undefined | null
+      ? undefined
+      : Field extends keyof Row
+        ? Row[Field]
+        : Field extends `${infer Head extends keyof Row & string}.${infer Rest}`
+          ? ValueOf<Row[Head], Rest>
+          : never;
 
 /** A row that a step function may change. */
 export type Writable<Row> = { -readonly [N in keyof Row]: Row[N] };

@@ -1,6 +1,9 @@
 // Plain values of a state: objects, maps, lists and what is in them. A name such as `__proto__` or `constructor` is a field like any other.
+// A function that changes a value returns it or its successor, as those of `edits.ts` do.
 
+import { drop, dropKey, identityOf, put, putKey, putOwn, successorOf } from "./edits.js";
 import type { Path } from "./schema.js";
+import type { Key } from "./types.js";
 
 export type Struct = Record<string, unknown>;
 
@@ -13,9 +16,8 @@ export function has(struct: Struct, name: string): boolean {
   return Object.prototype.hasOwnProperty.call(struct, name);
 }
 
-export function put(struct: Struct, name: string, value: unknown): void {
-  if (name === "__proto__") Object.defineProperty(struct, name, { value, writable: true, enumerable: true, configurable: true });
-  else struct[name] = value;
+export function isCollection(value: unknown): value is Map<Key, unknown> | Set<Key> | unknown[] {
+  return value instanceof Map || value instanceof Set || Array.isArray(value);
 }
 
 export function readPath(value: unknown, path: Path): unknown {
@@ -24,67 +26,89 @@ export function readPath(value: unknown, path: Path): unknown {
 }
 
 /** Sets the value at a path that is not empty, and makes the structs on the way. */
-export function writePath(row: unknown, path: Path, value: unknown): void {
-  let struct = row as Struct;
-  const last = path.length - 1;
-  for (let at = 0; at < last; at++) {
-    const name = path[at] as string;
-    if (!has(struct, name) || !isStruct(struct[name])) put(struct, name, {});
-    struct = struct[name] as Struct;
-  }
-  put(struct, path[last] as string, value);
+export function writePath(row: unknown, path: Path, value: unknown, at = 0): Struct {
+  const struct = row as Struct;
+  const name = path[at] as string;
+  if (at === path.length - 1) return put(struct, name, value);
+  const inner = has(struct, name) && struct[name];
+  const written = writePath(isStruct(inner) ? inner : {}, path, value, at + 1);
+  return written === inner ? struct : put(struct, name, written);
 }
 
-export function deletePath(row: unknown, path: Path): void {
-  const struct = readPath(row, path.slice(0, -1));
-  if (isStruct(struct)) delete struct[path[path.length - 1] as string];
+export function deletePath(row: unknown, path: Path): unknown {
+  const above = path.slice(0, -1);
+  const struct = readPath(row, above);
+  if (!isStruct(struct)) return row;
+  const rest = drop(struct, path[above.length] as string);
+  return above.length ? writePath(row, above, rest) : rest;
+}
+
+/** Returns a copy with structs of its own. It shares the maps, lists and bytes. */
+export function copyStructs(from: Struct): Struct {
+  const copy = { ...from };
+  for (const name in copy) {
+    const value = copy[name];
+    if (isStruct(value)) putOwn(copy, name, copyStructs(value));
+  }
+  return copy;
 }
 
 /** Makes `into` equal to `from` in place, with structs of its own. Both share their maps, lists and bytes afterwards. */
 export function assignStructs(into: Struct, from: Struct): Struct {
-  for (const name in into) if (!has(from, name)) delete into[name];
+  for (const name in into) if (!has(from, name)) into = drop(into, name);
   for (const name in from) {
     const value = from[name];
     const own = has(into, name) && into[name];
-    put(into, name, isStruct(value) ? assignStructs(isStruct(own) ? own : {}, value) : value);
+    into = put(into, name, isStruct(value) ? assignStructs(isStruct(own) ? own : {}, value) : value);
   }
   return into;
 }
 
-/** Makes `into` equal to `from` in place, with structs, maps and lists of its own. Returns it, or a new value if the two are not of a kind. */
+/** Makes `into` equal to `from` in place, with structs, maps and lists of its own. Returns a new value if the two are not of a kind. */
 export function assignAll<T>(into: T, from: unknown): T {
   if (from instanceof Map) {
-    const map = into instanceof Map ? into : new Map();
-    for (const key of map.keys()) if (!from.has(key)) map.delete(key);
-    for (const [key, row] of from) map.set(key, assignAll(map.get(key), row));
+    let map: Map<unknown, unknown> = into instanceof Map ? into : new Map();
+    for (const key of map.keys()) if (!from.has(key)) map = dropKey(map, key);
+    for (const [key, row] of from) map = putKey(map, key, assignAll(map.get(key), row));
     return map as T;
   }
   if (from instanceof Set) {
-    const set = into instanceof Set ? into : new Set();
-    for (const key of set) if (!from.has(key)) set.delete(key);
-    for (const key of from) set.add(key);
+    let set: Set<unknown> = into instanceof Set ? into : new Set();
+    for (const key of set) if (!from.has(key)) set = dropKey(set, key);
+    for (const key of from) set = putKey(set, key);
     return set as T;
   }
   if (Array.isArray(from)) {
-    const list: unknown[] = Array.isArray(into) ? into : [];
-    list.length = from.length;
-    for (let at = 0; at < from.length; at++) list[at] = assignAll(list[at], from[at]);
+    let list = put<unknown[]>(Array.isArray(into) ? into : [], "length", from.length);
+    for (let at = 0; at < from.length; at++) list = put(list, at, assignAll(list[at], from[at]));
     return list as T;
   }
   if (!isStruct(from)) return from as T;
-  const struct: Struct = isStruct(into) ? into : {};
-  for (const name in struct) if (!has(from, name)) delete struct[name];
-  for (const name in from) put(struct, name, assignAll(has(struct, name) ? struct[name] : undefined, from[name]));
+  let struct: Struct = isStruct(into) ? into : {};
+  for (const name in struct) if (!has(from, name)) struct = drop(struct, name);
+  for (const name in from) struct = put(struct, name, assignAll(has(struct, name) ? struct[name] : undefined, from[name]));
   return struct as T;
+}
+
+/** Replaces all that is frozen in a value, so that a step function can write to it. The fields that `isUnread` names are left alone. */
+export function thaw<T>(value: T, isUnread?: (struct: Struct, name: string) => boolean): T {
+  if (typeof value !== "object" || !(isStruct(value) || isCollection(value))) return value;
+  const isOpen = Object.isExtensible(value) || (isStruct(value) && !Object.isFrozen(value));
+  let own: object = isOpen ? value : successorOf(value);
+  if (own instanceof Map) for (const [key, row] of own) own.set(key, thaw(row));
+  else if (Array.isArray(own)) for (let at = 0; at < own.length; at++) own[at] = thaw(own[at]);
+  else for (const name in own) if (!isUnread?.(own as Struct, name)) own = put(own, name, thaw((own as Struct)[name]));
+  return own as T;
 }
 
 /** Compares structs and bytes by their contents, and maps and lists by their identity. */
 export function isSame(one: unknown, other: unknown): boolean {
   if (Object.is(one, other)) return true;
+  if (typeof one !== "object") return false;
   if (one instanceof Uint8Array && other instanceof Uint8Array) {
     return one.length === other.length && one.every((byte, index) => byte === other[index]);
   }
-  if (!isStruct(one) || !isStruct(other)) return false;
+  if (!isStruct(one) || !isStruct(other)) return identityOf(one) === identityOf(other);
   const names = Object.keys(one);
   return names.length === Object.keys(other).length && names.every((name) => has(other, name) && isSame(one[name], other[name]));
 }
@@ -112,7 +136,7 @@ export function snapshot<T>(value: T, before?: unknown): T {
   if (!isStruct(value)) return value;
   const old = isStruct(before) ? before : undefined;
   const struct: Struct = {};
-  for (const name in value) put(struct, name, snapshot(value[name], old && has(old, name) ? old[name] : undefined));
+  for (const name in value) putOwn(struct, name, snapshot(value[name], old && has(old, name) ? old[name] : undefined));
   return (old && areSame(Object.values(struct), Object.values(old)) && areSame(Object.keys(struct), Object.keys(old)) ? old : struct) as T;
 }
 

@@ -2,22 +2,39 @@
 // same object, and so does its state, when the connection, the schema or the match itself changes.
 
 import { copyPayload } from "../frames.js";
+import { bindMembers, keepWritable } from "../handles.js";
 import type { Match } from "../match.js";
 import type { SeatInput } from "../port.js";
 import type { Reason } from "../refusal.js";
 import { Clock } from "./clock.js";
+import { fieldHandlers, needField } from "./fields.js";
 import { guarded, Listeners } from "./listeners.js";
 import { type Change, type Entity, Mirror } from "./mirror.js";
 import { Past } from "./past.js";
 import { type Prediction, Predictor, type PredictorHost, type RowsPrediction } from "./predictor.js";
 import type { Channel, Receiver } from "./receiver.js";
-import type { SchemaJson } from "./schema.js";
+import type { Layout, SchemaJson } from "./schema.js";
 import { needKey, partOf, rowScope, type Scope, stateScope } from "./scope.js";
 import { type Drawing, Screen } from "./screen.js";
 import { ShownListeners } from "./shown.js";
 import { type Blanks, blanksOf, isStructRow, Tree } from "./tree.js";
-import type { AnyState, Draft, Key, KeyOf, NameOf, PredictedName, RowOf, Schema, TableHandlers, Traffic, Writable } from "./types.js";
-import { has, type Struct } from "./values.js";
+import type {
+  AnyState,
+  Draft,
+  FieldHandler,
+  FieldOf,
+  Key,
+  KeyOf,
+  NameOf,
+  PredictedName,
+  RowOf,
+  Schema,
+  TableHandlers,
+  Traffic,
+  ValueOf,
+  Writable,
+} from "./types.js";
+import { has, type Struct, snapshot } from "./values.js";
 
 // A match without ticks is interpolated as if it had these.
 const TICK_MS = 50;
@@ -36,7 +53,7 @@ export class World<V, Input = unknown> {
   /** The match time of the newest frame, in milliseconds. */
   time = 0;
   /** The match time that `at` showed last. */
-  shownTime: number | undefined;
+  shownTime: number | undefined = undefined;
   /** Counts the frames that have changed something. */
   version = 0;
   readonly #match: Match<AnyState>;
@@ -50,6 +67,7 @@ export class World<V, Input = unknown> {
   readonly #predicted = new Set<Predicted>();
   readonly #ends: (() => void)[];
   #channel: Channel | undefined;
+  #schema: SchemaJson | undefined;
   #n = 0;
   #clock = new Clock();
   #past: Past | undefined;
@@ -57,12 +75,15 @@ export class World<V, Input = unknown> {
 
   /** Use `sync`. */
   constructor(match: Match<AnyState>, receiver: Receiver, schema: Schema<V> | undefined) {
+    bindMembers(this);
+    keepWritable(this);
     this.#match = match;
     this.#receiver = receiver;
     this.#blanks = blanksOf(schema, () => this.#mirror.layout);
-    this.#tree = new Tree(this.#blanks);
+    this.#tree = new Tree(this.#blanks, "live");
     this.#listeners = new Listeners(this.#tree);
-    const watcher = (id: string) => id === match.id && this.#read();
+    // The receiver would take an error for a damaged frame, and drop the connection.
+    const watcher = (id: string) => id === match.id && guarded(() => this.#read());
     receiver.watchers.add(watcher);
     this.#ends = [
       () => receiver.watchers.delete(watcher),
@@ -76,19 +97,23 @@ export class World<V, Input = unknown> {
     this.#read();
   }
 
-  /** Vue's `reactive` makes no proxy of an object with a tag of its own. A proxy would have no private fields. */
+  /** Vue's `reactive` makes no proxy of an object with a tag of its own. So drawing reads no row through a proxy. */
   get [Symbol.toStringTag](): string {
     return "World";
   }
 
-  /** The state that the seat sees, as of the newest frame. Its objects are changed in place: read them, and do not write to them. */
+  /**
+   * The state that the seat sees, as of the newest frame. Its objects are changed in place, or replaced if they are frozen. Do not write to
+   * them. For a store, use `watch`.
+   */
   get state(): V {
     return this.#tree.root as V;
   }
 
   /** The schema that the server sent. */
   get schema(): SchemaJson {
-    return this.#mirror.layout?.json as SchemaJson;
+    this.#schema = snapshot(this.#mirror.layout?.json as SchemaJson, this.#schema);
+    return this.#schema;
   }
 
   /** The number and size of the frames since the last join, resume or change of the schema. */
@@ -106,6 +131,53 @@ export class World<V, Input = unknown> {
   on<Name extends NameOf<V>>(name: Name, handlers: TableHandlers<RowOf<V, Name>, KeyOf<V, Name>>): () => void {
     this.#checkHandlers(name, handlers);
     return this.#listeners.add(name, handlers as TableHandlers<unknown>);
+  }
+
+  /** Calls `changed` with the value of a field of the root, now and after each change. Returns a function that unsubscribes it. */
+  onField<Field extends FieldOf<V>>(field: Field, changed: FieldHandler<ValueOf<V, Field>, undefined>): () => void;
+  /** Calls `changed` with the value of a field of each row of a table: now, when a row appears, and after each change. */
+  onField<Name extends NameOf<V>, Field extends FieldOf<RowOf<V, Name>>>(
+    table: Name,
+    field: Field,
+    changed: FieldHandler<ValueOf<RowOf<V, Name>, Field>, KeyOf<V, Name>>,
+  ): () => void;
+  /** Calls `changed` with the value of a field of the row with this key: now or when the row appears, and after each change. */
+  onField<Name extends NameOf<V>, Field extends FieldOf<RowOf<V, Name>>>(
+    table: Name,
+    key: KeyOf<V, Name>,
+    field: Field,
+    changed: FieldHandler<ValueOf<RowOf<V, Name>, Field>, KeyOf<V, Name>>,
+  ): () => void;
+  onField(...args: unknown[]): () => void {
+    const [field, changed] = args.splice(-2);
+    const [name = "", key] = args as [string?, Key?];
+    if (typeof field !== "string" || typeof changed !== "function") {
+      throw new TypeError('onField takes names and then a function: onField("cars", "hp", (hp, before, key) => { … })');
+    }
+    const layout = this.#mirror.layout as Layout;
+    const handlers = fieldHandlers(field, key, changed as FieldHandler<unknown>);
+    this.#checkHandlers(name, handlers);
+    needField(layout, this.#blanks, name, field);
+    const table = layout.tables.find((table) => table.name === name);
+    if (table && args.length > 1) needKey(table, key);
+    return this.#listeners.add(name, handlers, "index");
+  }
+
+  /**
+   * Calls `show` with a copy of what `select` picks or computes from the state, now and whenever that has changed. The client never changes
+   * a copy, and the next one shares its unchanged parts, so it suits any store. Returns a function that unsubscribes.
+   */
+  watch<S>(select: (state: V) => S, show: (value: S, before: S | undefined) => void): () => void {
+    if (typeof select !== "function" || typeof show !== "function") {
+      throw new TypeError("watch takes two functions: watch((state) => state.cars, (cars) => { … })");
+    }
+    let value = snapshot(select(this.state));
+    guarded(() => show(value, undefined));
+    return this.subscribe(() => {
+      const before = value;
+      value = snapshot(select(this.state), before);
+      if (!Object.is(value, before)) show(value, before);
+    });
   }
 
   /**
@@ -178,7 +250,7 @@ export class World<V, Input = unknown> {
       // A new row begins where it is.
       if (found !== entity || scope?.parts[0]?.table !== found.table) scope = rowScope(found.table);
       entity = found;
-      return { row: this.#tree.slots.get(found)?.value as Struct, scope };
+      return { row: this.#tree.slotOf(found)?.value as Struct, scope };
     };
     return this.#predict(truth, { step, hz }, (screen, _, drawing) => entity && screen.coverRow(entity, drawing?.motions[0]?.drawn));
   }
@@ -207,10 +279,11 @@ export class World<V, Input = unknown> {
     }
     if (typeof step !== "function") throw new TypeError("predictRows takes the step function: (state, input, seat) => { … }");
     if (tick !== undefined && typeof tick !== "function") throw new TypeError("the tick of predictRows is a function: (state) => { … }");
+    const own = names.slice();
     let last: { table: unknown; seat: number; scope: Scope } | undefined;
     const truth = (root: Entity) => {
       const { seat } = this.#match;
-      if (last?.table !== root.table || last.seat !== seat) last = { table: root.table, seat, scope: stateScope(root, names, seat) };
+      if (last?.table !== root.table || last.seat !== seat) last = { table: root.table, seat, scope: stateScope(root, own, seat) };
       return { row: this.#tree.root, scope: last.scope };
     };
     const rules = { step: (state: State, input: I) => step(state, input, this.#match.seat), tick, hz };
