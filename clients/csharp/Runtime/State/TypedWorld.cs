@@ -32,6 +32,9 @@ namespace Rookery.State
         /// <inheritdoc cref="World.At(double)"/>
         public new TState At(double now) => wrap(base.At(now));
 
+        /// <inheritdoc cref="World.OnField{T}(Func{Row, T}, Action{T, T})"/>
+        public IDisposable OnField<T>(Func<TState, T> field, Action<T, T?> changed) => OnRootField(wrap, field, changed);
+
         /// <inheritdoc cref="World.PredictRows(IEnumerable{string}, Action{Row, Json, int}, Action{Row}, double?)"/>
         public Prediction<TState> PredictRows(IEnumerable<string> names, Action<TState, Json, int> step, Action<TState>? tick = null, double? hz = null) =>
             PredictRows(names, wrap, step, tick, hz);

@@ -57,6 +57,33 @@ namespace Rookery.Tests.Synced
         }
 
         [Test]
+        public static void AFieldsHandlerHearsOnlyThatField()
+        {
+            var (stage, log) = (new Stage(), new List<string>());
+            var world = stage.Sync();
+            world.OnField(race => race.Phase, (phase, before) => log.Add($"phase{before}>{phase}"));
+            log.Clear();
+            world.OnField(root => root.GetInt("round"), (round, before) => log.Add($"round{before}>{round}"));
+            var all = world.OnField(world.State.Cars, car => car.Hp, (seat, hp, before) => log.Add($"{seat}:{before}>{hp}"));
+            world.OnField(world.State.Cars, 2, car => car.Row.GetString("name"), (name, before) => log.Add($"{before}>{name}"));
+            world.Changed += () => log.Add("|");
+            foreach (var state in new[]
+            {
+                "{'cars':{'1':{'name':'Eva','x':2}},'round':1}",
+                "{'cars':{'1':{'hp':3},'2':{'name':'Ben','hp':5}},'round':1}",
+                "{'cars':{'1':{'hp':3},'2':{'name':'Bo','hp':5}},'round':1,'phase':'running'}",
+            })
+            {
+                stage.State = Stage.Parse(state);
+                stage.Tick();
+            }
+            all.Dispose();
+            stage.Ana["hp"] = 4;
+            stage.Tick();
+            Check.Equal("round0>0 1:0>0 round0>1 | 2:0>5 >Ben 1:0>3 | phase1>0 Ben>Bo | |", string.Join(" ", log));
+        }
+
+        [Test]
         public static void AStructInAListStaysTheSameRowAndTakesItsListsAlong()
         {
             var stage = new Stage { State = Stage.Parse("{'piles':[{'id':1,'cards':[1,2]},{'id':2,'cards':[3]},{'id':3}]}") };
