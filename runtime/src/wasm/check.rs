@@ -174,6 +174,11 @@ impl DryRun<'_> {
     /// Plays the match; stops early when the match ends.
     fn play_match(&mut self) -> Option<()> {
         self.step("start", Event::Start)?;
+        let start_timer = self.manifest.start_timer();
+        if start_timer.is_some_and(|id| self.game_match.part().has_timer(id)) {
+            self.add_finding(Severity::Note, "start has more to wait for, so join was not tried".into());
+            return self.idle();
+        }
         let player = PlayerId::from_u128(1);
         let (seat, team) = match self.game_match.part().admit(player, Role::Player) {
             Admission::Free { seat, team } => (seat, team),
