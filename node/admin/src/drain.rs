@@ -26,6 +26,9 @@ const MOVING_MAX: usize = 16;
 /// How long players have to be notified of the end of a match.
 const END_NOTICE_MS: u64 = 500;
 
+/// How long the node stays after a match has ended on it. Only it has the last state for players who are changing nodes just then.
+const LAST_VIEWS_MS: u64 = 5_000;
+
 /// How long a node must see no other node before it counts as alone, because the view of the members may be wrong for a moment.
 const ALONE_AFTER_MS: u64 = 2_000;
 
@@ -80,6 +83,8 @@ pub struct Drain {
     ended_ms: Option<u64>,
     /// Since when no other node accepts players. 0 if none ever did.
     alone_since_ms: Option<u64>,
+    /// Until when players may come for the last state of a match.
+    serves_views_until_ms: u64,
     stopped: bool,
 }
 
@@ -92,8 +97,14 @@ impl Drain {
             moved: BTreeSet::new(),
             ended_ms: None,
             alone_since_ms: Some(0),
+            serves_views_until_ms: 0,
             stopped: false,
         }
+    }
+
+    /// Notes when the last match with seated players ended on the node.
+    fn note_end(&mut self, at_ms: u64) {
+        self.serves_views_until_ms = at_ms + LAST_VIEWS_MS;
     }
 
     /// Decides what to do next, given what is still on the node.
@@ -164,7 +175,8 @@ impl Drain {
         let is_done = facts.sessions.is_empty() && facts.matches.is_empty() && is_moved && !has_moved_now;
         let are_notified = self.ended_ms.is_some_and(|ended_ms| now_ms >= ended_ms + END_NOTICE_MS);
         let nobody_waits = facts.sessions.is_empty() && are_notified;
-        if is_done || nobody_waits || is_late {
+        let serves_views = !is_alone && self.ended_ms.is_none() && now_ms < self.serves_views_until_ms;
+        if is_done && !serves_views || nobody_waits || is_late {
             self.stopped = true;
             out.push(Effect::Stop);
         }

@@ -501,6 +501,12 @@ impl Executor {
         ended.view_of(player, since)
     }
 
+    /// How long ago the last match with seated players ended here.
+    pub fn since_last_end_ms(&self) -> Option<u64> {
+        let kept_ms = self.threads.last_views.lock().last_kept_ms()?;
+        Some((self.clock_start.elapsed().as_millis() as u64).saturating_sub(kept_ms))
+    }
+
     /// A match as the matchmaker sees it; none if it is not here, is paused, or asks for no players.
     pub async fn vacancy(&self, match_id: MatchId) -> Option<Vacancy> {
         let vacancy = self.ask(match_id, |reply| ControlCommand::Vacancy { reply });

@@ -37,6 +37,7 @@ pub struct LastViews {
     matches: BTreeMap<(u64, MatchId), EndedMatch>,
     until_ms: BTreeMap<MatchId, u64>,
     bytes: usize,
+    last_kept_ms: Option<u64>,
 }
 
 impl LastViews {
@@ -45,6 +46,7 @@ impl LastViews {
         if self.until_ms.contains_key(&match_id) || ended.part.len() > BYTES_MAX / 2 {
             return;
         }
+        self.last_kept_ms = Some(now_ms);
         let until_ms = now_ms + ended.grace_ms.max(KEPT_MS_MIN);
         self.bytes += ended.part.len() + OVERHEAD;
         self.until_ms.insert(match_id, until_ms);
@@ -56,6 +58,22 @@ impl LastViews {
             self.until_ms.remove(&match_id);
             self.bytes -= dropped.part.len() + OVERHEAD;
         }
+    }
+
+    /// Has a match's time begin again. Returns false if the match has been dropped.
+    pub fn renew(&mut self, now_ms: u64, match_id: MatchId) -> bool {
+        let until_ms = self.until_ms.remove(&match_id);
+        let Some(ended) = until_ms.and_then(|until_ms| self.matches.remove(&(until_ms, match_id))) else {
+            return false;
+        };
+        self.bytes -= ended.part.len() + OVERHEAD;
+        self.keep(now_ms, match_id, ended);
+        true
+    }
+
+    /// When the newest match was kept.
+    pub fn last_kept_ms(&self) -> Option<u64> {
+        self.last_kept_ms
     }
 
     pub fn get(&self, now_ms: u64, match_id: MatchId) -> Option<EndedMatch> {
@@ -111,5 +129,9 @@ mod tests {
         assert_eq!((kept(KEPT_MS_MIN), kept(KEPT_MS_MIN + 5)), (vec![0, 3, 4, 5], vec![0]));
         views.keep(600_000, id(6), ended(10, 0));
         assert_eq!((views.until_ms.len(), views.bytes), (1, 10 + OVERHEAD));
+
+        assert_eq!([5, 6].map(|number| views.renew(700_000, id(number))), [false, true]);
+        assert!(views.get(700_000 + KEPT_MS_MIN - 1, id(6)).is_some());
+        assert_eq!((views.last_kept_ms(), views.bytes), (Some(700_000), 10 + OVERHEAD));
     }
 }

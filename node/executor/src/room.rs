@@ -287,7 +287,7 @@ impl Room {
     }
 
     /// The match as it has ended, if anybody has a seat to come back to.
-    pub(crate) fn for_returning_players(&mut self) -> Option<EndedMatch> {
+    pub fn for_returning_players(&mut self) -> Option<EndedMatch> {
         let has_players = self.game.part().seats().any(|(_, seated)| seated.attachment.is_some());
         has_players.then(|| EndedMatch {
             head: MatchHead::clone(&self.head),

@@ -25,6 +25,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use super::hub::Hub;
+use super::hub::last_view::Missed;
 use super::listener::Listener;
 use super::shortcut::Shortcut;
 use super::{Identity, Session};
@@ -160,12 +161,19 @@ impl Host {
                 let is_wanted = |is_synced| last == LastState::Always || is_synced;
                 if let (Some(match_id), PlayerLocation::NoMatch) = (known.filter(|_| last != LastState::Never), &found)
                 {
+                    let (target, player, since) = (match_id, session.player(), seq);
                     let last = tokio::time::timeout(
                         LAST_STATE_WITHIN + travel,
-                        self.hub.resume_to_the_end(session, match_id, seq, is_wanted),
+                        self.hub
+                            .resume_to_the_end(session, Missed { target, player, since }, is_wanted),
                     );
-                    let (last, gone) = tokio::join!(last, self.gone(session.player(), name, known, found, by));
-                    return last.ok().flatten().ok_or(gone);
+                    return match tokio::join!(last, self.gone(player, name, known, found, by)) {
+                        (Ok(Ok(last)), gone) => last.ok_or(gone),
+                        // The last state may still come, and a join waits longer for it.
+                        (_, gone) => Err(self
+                            .gone(player, gone.target, known, PlayerLocation::SameMatch, by)
+                            .await),
+                    };
                 }
                 Err(self.gone(session.player(), name, known, found, by).await)
             });

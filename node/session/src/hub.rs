@@ -10,7 +10,7 @@
 
 mod gate;
 mod join;
-mod last_view;
+pub(super) mod last_view;
 mod links;
 mod lookup;
 mod names;

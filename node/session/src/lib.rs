@@ -36,6 +36,7 @@ use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat, SessionId};
 use rookery_state::wire::{Frame, Kind};
 
 use self::hub::Hub;
+use self::link::last_view::EndingSeat;
 use self::link::{MatchLink, SeatRequest};
 use self::listener::{GateQuestion, Listener, Moved};
 use self::settlement::Claim;
@@ -498,6 +499,10 @@ impl Listener for Session {
     }
 
     fn refuse_join(self: &Arc<Self>, match_id: MatchId, id: Option<i64>, refusal: Refusal) {
+        self.refuse_join_since(match_id, id, None, refusal);
+    }
+
+    fn refuse_join_since(self: &Arc<Self>, match_id: MatchId, id: Option<i64>, since: Option<u64>, refusal: Refusal) {
         if !is_over(&refusal) {
             return self.refuse(id, refusal);
         }
@@ -507,9 +512,14 @@ impl Listener for Session {
             Err(too_many) => return self.refuse(id, too_many),
         };
         self.hub.context().spawn(payer.run(async move {
-            let refusal = hub.with_ending(match_id, session.player, refusal).await;
-            session.refuse(id, refusal);
+            if let Err(refusal) = hub.join_to_the_end((&session, id), match_id, since, refusal).await {
+                session.refuse(id, refusal);
+            }
         }));
+    }
+
+    fn end_with_last_view(&self, owner: &NodeLife, seat: EndingSeat<Self>) {
+        self.hub.end_with_last_view(owner.clone(), seat);
     }
 
     fn join_refused(&self, match_id: MatchId) {

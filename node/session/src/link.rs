@@ -64,8 +64,7 @@ const RESEND_AFTER_MS: u64 = 2_000;
 pub trait Uplink {
     /// Sends a message to the owner. If it cannot be sent now it is dropped, and the link resends it later.
     fn send(&self, owner: &NodeLife, match_id: MatchId, stream: u64, body: UpBody);
-    /// Starts a lookup of the match's owner. It ends with a call of [`MatchLink::located`],
-    /// [`MatchLink::end_without_owner`] or [`MatchLink::not_found`].
+    /// Starts a lookup of the match's owner. It ends with a call of [`MatchLink::located`], or with the end of the link.
     fn locate(&self, match_id: MatchId);
 }
 

@@ -11,6 +11,8 @@ use rookery_protocol::peer::WirePayload;
 use rookery_protocol::peer::admission::GatedMatch;
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
 
+use crate::link::last_view::EndingSeat;
+
 /// Where a player was transferred.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Moved {
@@ -115,6 +117,20 @@ pub trait Listener: Send + Sync + 'static {
 
     /// Refuses a request for a seat.
     fn refuse_join(self: &Arc<Self>, match_id: MatchId, id: Option<i64>, refusal: Refusal);
+
+    /// Refuses a request for a seat, of a client that may have the outputs up to `since`. If the match is over, such a client gets its last
+    /// view instead.
+    fn refuse_join_since(self: &Arc<Self>, match_id: MatchId, id: Option<i64>, _since: Option<u64>, refusal: Refusal) {
+        self.refuse_join(match_id, id, refusal);
+    }
+
+    /// Fetches a seat's last view from the node on which its match has ended, and then ends the seat.
+    fn end_with_last_view(&self, _owner: &NodeLife, seat: EndingSeat<Self>)
+    where
+        Self: Sized,
+    {
+        seat.end(None);
+    }
 
     /// Refuses a request. Without a request number the client gets an `error` push.
     fn refuse(&self, id: Option<i64>, refusal: Refusal) {

@@ -250,6 +250,7 @@ impl Session {
     }
 
     fn match_join(self: &Arc<Self>, id: Option<i64>, match_id: String, options: JoinOptions) {
+        let since = options.returning.map(|returning| returning.seq);
         let mut request = SeatRequest {
             session: Arc::clone(self),
             id,
@@ -266,7 +267,8 @@ impl Session {
             match (hub.join(&match_id, request).await, match_id.parse()) {
                 (Ok(()), _) => Ok(None),
                 (Err(refusal), Ok(match_id)) if is_over(&refusal) => {
-                    Err(hub.with_ending(match_id, session.player, refusal).await)
+                    hub.join_to_the_end((&session, id), match_id, since, refusal).await?;
+                    Ok(None)
                 }
                 (Err(refusal), _) => Err(refusal),
             }

@@ -4,6 +4,7 @@
 //!
 //! Each seed is one run. A failing run prints its seed, and `ROOKERY_SEED=n` runs only that one.
 
+mod ending;
 mod failover;
 mod returning;
 mod rows;
@@ -29,6 +30,7 @@ use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::StartRecord;
 use rookery_runtime::wasm::{Engine, EngineConfig, Module};
 
+use super::link::last_view::EndingSeat;
 use super::link::{ClientInput, JoinOptions, MatchLink, Route, SeatRequest, Uplink};
 use super::listener::{Listener, Moved};
 
@@ -65,6 +67,8 @@ struct Client {
     seat: Mutex<Option<Seat>>,
     /// From now on the match may be over.
     over: AtomicBool,
+    /// Its seat, while that waits for the last view.
+    ending: Mutex<Option<EndingSeat<Client>>>,
 }
 
 impl Listener for Client {
@@ -108,6 +112,9 @@ impl Listener for Client {
             "nobody leaves in this world before its end"
         );
     }
+    fn end_with_last_view(&self, _: &NodeLife, seat: EndingSeat<Self>) {
+        *self.ending.lock() = Some(seat);
+    }
     fn replaced(&self) {
         panic!("no session is resumed");
     }
@@ -142,6 +149,7 @@ impl Received {
         let frames = client.frames.lock();
         for frame in &frames[self.read..] {
             let tree = Tree::read(Encoding::Json, frame).unwrap();
+            assert_eq!(self.ends, 0, "{tree:?} follows the end");
             let int = |key: &str| tree.get(key).and_then(Tree::as_int).unwrap() as u64;
             match tree.get("type").and_then(Tree::as_text).unwrap() {
                 "match.data" => {
@@ -268,6 +276,7 @@ impl Simulation {
                     frames: Mutex::default(),
                     seat: Mutex::default(),
                     over: AtomicBool::new(false),
+                    ending: Mutex::default(),
                 });
                 let options = JoinOptions {
                     role: JoinRole::Player,
@@ -364,6 +373,7 @@ impl Simulation {
                 gateway.link.wake(now_ms, &gateway.uplink);
             }
             for (client, received) in &mut gateway.clients {
+                ending::serve_last_view(&mut self.room, &client.ending);
                 received.read(client);
             }
         }

@@ -1,6 +1,8 @@
 //! Synced state on real nodes, at the socket: what its bytes hold, and what becomes of it when a match moves, its node dies, its schema
 //! changes, a player is transferred, a client stops reading, or the match logic writes nonsense.
 
+mod ending;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -76,13 +78,20 @@ impl Player {
     }
 
     async fn resume(&mut self, cluster: &TestCluster, node: usize) {
-        self.socket = Socket::connect(cluster.node(node).client_address(), self.socket.encoding()).await;
-        let seq = self.pushes.iter().filter_map(|push| push["seq"].as_u64()).max();
-        let resume = json!({"token": self.opened["resume_token"], "matches": {&self.playing.0: seq}});
-        self.request(json!({"type": "session.open", "resume": resume, "state": 1}))
-            .await;
+        self.reopen(cluster, node).await;
         self.kinds.clear();
         self.read_until(|player| player.kinds.contains(&Kind::View)).await;
+    }
+
+    async fn reopen(&mut self, cluster: &TestCluster, node: usize) {
+        self.socket = Socket::connect(cluster.node(node).client_address(), self.socket.encoding()).await;
+        let resume = json!({"token": self.opened["resume_token"], "matches": {&self.playing.0: self.seq()}});
+        self.request(json!({"type": "session.open", "resume": resume, "state": 1}))
+            .await;
+    }
+
+    fn seq(&self) -> Option<u64> {
+        self.pushes.iter().filter_map(|push| push["seq"].as_u64()).max()
     }
 
     async fn request(&mut self, request: Value) {

@@ -46,6 +46,20 @@ fn sessions_are_told_at_once_and_leave_one_after_the_other() {
 }
 
 #[test]
+fn a_node_stays_for_players_who_come_for_the_last_state_of_a_match() {
+    for (deadline_ms, has_others, stop_ms) in [(25_000, true, 6_000), (3_000, true, 3_000), (25_000, false, 1_000)] {
+        let mut drain = Drain::new(deadline_ms);
+        drain.note_end(1_000);
+        let facts = Facts {
+            has_others,
+            ..Facts::default()
+        };
+        let stopped_ms = (1_000..30_000).find(|now_ms| step(&mut drain, *now_ms, &facts) == [Effect::Stop]);
+        assert_eq!(stopped_ms, Some(stop_ms));
+    }
+}
+
+#[test]
 fn what_does_not_end_in_time_fails_before_the_node_goes() {
     let mut drain = Drain::new(10_000);
     let facts = Facts {

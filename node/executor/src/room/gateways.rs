@@ -101,7 +101,7 @@ impl Room {
             },
         };
         if let UpBody::Resume { last } = up.body {
-            self.serve_from_ring(stream, last);
+            self.serve_or_reset(stream, last);
         }
         if self.end_held_until_ms.is_none() {
             let end_seq = self.game.part().last_seq() + 1;
@@ -516,7 +516,7 @@ impl Room {
     /// Serves a stream from the ring, or resets its seats if the ring no longer reaches back that far.
     pub(super) fn catch_up(&mut self, now_ms: u64, index: usize, last: u64, out: &mut Vec<RoomEffect>) {
         let unserved = missed::give_up_unserved(&mut self.streams[index], self.game.part(), last);
-        let complete = self.serve_from_ring(index, last);
+        let complete = self.serve_or_reset(index, last);
         if let Some(over) = self.told_end() {
             if self.end_held_until_ms.is_none() {
                 let end_seq = self.game.part().last_seq() + 1;
@@ -530,6 +530,28 @@ impl Room {
                 self.run_follow_ups(now_ms, out);
             }
             return;
+        }
+        let seats: Vec<Seat> = self.streams[index].seats().collect();
+        for seat in seats {
+            // If the gateway does not know yet that the player is seated, this event repeats the answer to the join.
+            let is_unannounced = self.streams[index].is_unannounced(seat, last);
+            let attachment = self.game.part().seat(seat).and_then(|seated| seated.attachment.clone());
+            self.apply(
+                now_ms,
+                Event::Resync {
+                    seat,
+                    attach: attachment.filter(|_| is_unannounced),
+                },
+                out,
+            );
+            self.run_follow_ups(now_ms, out);
+        }
+    }
+
+    /// Returns whether the ring had everything after `last`. Otherwise the stream's seats get a reset, with the roster and the values.
+    fn serve_or_reset(&mut self, index: usize, last: u64) -> bool {
+        if self.serve_from_ring(index, last) {
+            return true;
         }
         let seats: Vec<Seat> = self.streams[index].seats().collect();
         let seq = self.game.part().last_seq();
@@ -549,20 +571,7 @@ impl Room {
                 });
             }
         }
-        for seat in seats {
-            // If the gateway does not know yet that the player is seated, this event repeats the answer to the join.
-            let is_unannounced = self.streams[index].is_unannounced(seat, last);
-            let attachment = self.game.part().seat(seat).and_then(|seated| seated.attachment.clone());
-            self.apply(
-                now_ms,
-                Event::Resync {
-                    seat,
-                    attach: attachment.filter(|_| is_unannounced),
-                },
-                out,
-            );
-            self.run_follow_ups(now_ms, out);
-        }
+        false
     }
 
     /// Returns whether the ring had everything after `last`.

@@ -1,69 +1,153 @@
-//! Fetches the last state of a match from the node on which it has ended, for a player who was away then.
+//! Fetches the last view of a match from the node on which it has ended, for a client that has not received it in the match's stream: one that
+//! resumes, one that joins again, and one whose link is behind.
+//!
+//! Invariant: such a client hears of the end only after that node has answered, is no member, or has been silent for [`FETCHED_WITHIN`].
+//! The node decides who had a seat.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use rookery_protocol::MatchId;
 use rookery_protocol::client::{LastCommits, PayloadOut, ResumedMatch, ServerMessage};
+use rookery_protocol::error::Refusal;
+use rookery_protocol::peer::last_view::LastView;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
-use rookery_store::MatchStatus;
+use rookery_protocol::{MatchId, NodeLife, PlayerId};
+use rookery_store::{MatchRow, MatchStatus};
 
 use super::Hub;
+use super::player::ending::Unrecorded;
 use crate::Session;
-use crate::link::last_view;
+use crate::link::last_view::{self, EndingSeat};
 use crate::listener::Listener;
 
-/// The owner answers from memory. The session's other matches wait meanwhile.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
+/// The owner answers from memory.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
+const ASK_AGAIN: Duration = Duration::from_millis(250);
 
-/// The owner has the last state a moment before the row has the end. The row is read this often, with this pause.
-const LOOKS: usize = 5;
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
+/// How long the end of a match waits for a last view. A silent owner is usually declared dead sooner.
+const FETCHED_WITHIN: Duration = Duration::from_secs(10);
+
+/// Names what one player has missed of a match: all after the output `since`.
+#[derive(Clone, Copy)]
+pub(crate) struct Missed {
+    pub(crate) target: MatchId,
+    pub(crate) player: PlayerId,
+    pub(crate) since: u64,
+}
 
 impl Hub {
-    /// Queues what a session has missed after the output `since`, and the match's end. None, and nothing is queued, if the match is
-    /// not over, its owner keeps nothing for the player, or `is_wanted` refuses: that is told whether the match has synced state.
+    /// Queues what a session has missed, and the match's end. None, and nothing is queued, if nothing is kept for the player or
+    /// `is_wanted` refuses: that is told whether the match has synced state. The caller bounds the wait.
     pub(crate) async fn resume_to_the_end(
         &self,
         session: &Session,
-        target: MatchId,
-        since: u64,
+        missed: Missed,
         is_wanted: impl Fn(bool) -> bool,
-    ) -> Option<ResumedMatch> {
-        let (store, player) = (self.context().store(), session.player());
-        let mut row = store.read_match(target).await.ok()??;
-        let owner = Some(&row.configuration.owner).filter(|owner| self.member().is_member(owner))?;
-        let request = PeerRequest::LastView { target, player, since };
-        let view = match self.parts.peers.ask(&owner.name, &request, ANSWERED_WITHIN).await {
-            Ok(PeerAnswer::LastView(view)) if is_wanted(view.head.synced) => *view,
-            Ok(_) | Err(_) => return None,
-        };
-        // Only an end that the row has is final.
-        let owner = owner.clone();
-        for _ in 0..LOOKS {
-            if row.status.is_live() {
-                tokio::time::sleep(LOOK_AGAIN).await;
-                row = store.read_match(target).await.ok()??;
-            }
+    ) -> Result<Option<ResumedMatch>, Unrecorded> {
+        let mut row = self.context().store().read_match(missed.target).await?;
+        if let Some(live) = row.as_ref().filter(|row| row.status.is_live()) {
+            // The owner has the last view a moment before the row has the end. Without one the match may well be running.
+            self.last_view(&live.configuration.owner, missed)
+                .await
+                .ok_or(Unrecorded)?;
+            row = self.final_row(missed.target).await?;
         }
-        let end = match row.status {
-            _ if row.configuration.owner != owner => return None,
-            MatchStatus::Ended => {
-                let (codec, bytes) = (view.head.codec, row.outcome.unwrap_or_default());
-                let result = PayloadOut { codec, bytes };
-                let commits = row.commit_refused.map(|_| LastCommits::Refused);
-                ServerMessage::MatchEnded {
-                    target,
-                    result,
-                    commits,
-                    receipt: None,
+        let Some(row) = row else { return Ok(None) };
+        let last = self.view_and_end(&row, missed).await;
+        let wanted = last.filter(|(view, _)| is_wanted(view.head.synced));
+        Ok(wanted.map(|(view, end)| last_view::resume(session, missed.target, missed.since, &view, &end)))
+    }
+
+    /// Answers a join that met a match which is over. A client that names `since` and had a seat is seated for its last view and the end.
+    ///
+    /// # Errors
+    /// For all others, how the match ended; `refusal` if it has no record.
+    pub(crate) async fn join_to_the_end(
+        &self,
+        (session, id): (&Session, Option<i64>),
+        target: MatchId,
+        since: Option<u64>,
+        refusal: Refusal,
+    ) -> Result<(), Refusal> {
+        let player = session.player();
+        let Some(since) = since else {
+            return Err(self.with_ending(target, player, refusal).await);
+        };
+        let row = self.final_row(target).await?.ok_or(refusal)?;
+        let missed = Missed { target, player, since };
+        let Some((view, end)) = in_time(target, self.view_and_end(&row, missed)).await else {
+            return Err(self.ending(&row, player).await.map_err(Unrecorded::from)?.refusal());
+        };
+        let lasted = row.ended_at_ms.zip(row.started_at_ms);
+        let at_ms = lasted.map_or(0, |(ended_ms, started_ms)| ended_ms.saturating_sub(started_ms));
+        session.send(id, &last_view::joined(target, since, at_ms, &view));
+        last_view::resume(session, target, since, &view, &end);
+        Ok(())
+    }
+
+    /// Ends a seat whose link is behind, with its last view from `owner`.
+    pub(crate) fn end_with_last_view(self: &Arc<Self>, owner: NodeLife, seat: EndingSeat<Session>) {
+        let hub = Arc::clone(self);
+        let (target, player, since) = (seat.match_id, seat.player(), seat.since);
+        let missed = Missed { target, player, since };
+        self.context().spawn(async move {
+            let fetching = async {
+                if let Some(view) = hub.last_view(&owner, missed).await {
+                    return Some(view);
                 }
-            }
-            MatchStatus::Failed => {
-                let reason = row.reason.unwrap_or_default();
-                ServerMessage::MatchFailed { target, reason }
-            }
+                // An owner announces the end before its last mail has arrived, and keeps the view only after that.
+                while hub.final_row(target).await.is_err() {
+                    tokio::time::sleep(ASK_AGAIN).await;
+                }
+                hub.last_view(&owner, missed).await
+            };
+            let view = in_time(target, fetching).await;
+            seat.end(view.as_ref());
+        });
+    }
+
+    /// The last view of a match whose row has its end, and the message that follows the view.
+    async fn view_and_end(&self, row: &MatchRow, missed: Missed) -> Option<(LastView, ServerMessage)> {
+        let failure = match row.status {
+            MatchStatus::Ended => None,
+            MatchStatus::Failed => Some(row.reason.clone().unwrap_or_default()),
             MatchStatus::Lost | MatchStatus::Starting | MatchStatus::Running => return None,
         };
-        Some(last_view::send(session, target, since, view, &end))
+        let (target, view) = (row.id, self.last_view(&row.configuration.owner, missed).await?);
+        let end = match failure {
+            Some(reason) => ServerMessage::MatchFailed { target, reason },
+            None => ServerMessage::MatchEnded {
+                target,
+                result: PayloadOut {
+                    codec: view.head.codec,
+                    bytes: row.outcome.clone().unwrap_or_default(),
+                },
+                commits: row.commit_refused.as_ref().map(|_| LastCommits::Refused),
+                receipt: None,
+            },
+        };
+        Some((view, end))
     }
+
+    /// Asks the owner until it answers or is no member.
+    async fn last_view(&self, owner: &NodeLife, missed: Missed) -> Option<LastView> {
+        let Missed { target, player, since } = missed;
+        let request = PeerRequest::LastView { target, player, since };
+        while self.member().is_member(owner) {
+            match self.parts.peers.ask(&owner.name, &request, ANSWERED_WITHIN).await {
+                Ok(PeerAnswer::LastView(view)) => return Some(*view),
+                Ok(_) => break,
+                Err(_) => tokio::time::sleep(ASK_AGAIN).await,
+            }
+        }
+        None
+    }
+}
+
+async fn in_time<T>(match_id: MatchId, fetching: impl Future<Output = Option<T>>) -> Option<T> {
+    let fetched = tokio::time::timeout(FETCHED_WITHIN, fetching).await;
+    fetched.unwrap_or_else(|_| {
+        tracing::warn!(target = %match_id, "a player gets the end of a match without its last state, which did not come in time");
+        None
+    })
 }

@@ -190,15 +190,17 @@ impl Hub {
             match row.status {
                 MatchStatus::Ended => {
                     self.describe(&link, row.digest).await;
-                    return link.lock().end_without_owner(&Over::Ended {
+                    let over = Over::Ended {
                         result: row.outcome.unwrap_or_default(),
                         commits: row.commit_refused.map(|_| LastCommits::Refused),
-                    });
+                    };
+                    return link.lock().end_by_row(&over, Some(&row.configuration.owner));
                 }
                 MatchStatus::Failed => {
-                    return link.lock().end_without_owner(&Over::Failed {
+                    let over = Over::Failed {
                         reason: row.reason.unwrap_or_default(),
-                    });
+                    };
+                    return link.lock().end_by_row(&over, Some(&row.configuration.owner));
                 }
                 MatchStatus::Lost => return link.lock().end_without_owner(&Over::Lost),
                 MatchStatus::Starting => {}

@@ -3,7 +3,7 @@
 //! Only the owner of a match knows who has a seat in it, so each question goes to an owner. The directory knows a new
 //! owner sooner than the store, but may be stale: if the match is not where it says, the store is asked.
 
-mod ending;
+pub(super) mod ending;
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,9 @@
-//! The end of a match: everyone who has a seat is told how it ended, and waiting requests are answered.
+//! The end of a match: everyone who has a seat is told how it ended, and waiting requests are answered. A seat that may lack
+//! something gets its last view first (`last_view`).
 
+use std::sync::Arc;
+
+use rookery_protocol::NodeLife;
 use rookery_protocol::client::{LastCommits, PayloadOut, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::Over;
@@ -7,17 +11,32 @@ use rookery_runtime::matches::event::TrapKind;
 
 use super::MatchLink;
 use super::frames::incarnation_of;
+use super::last_view::EndingSeat;
 use super::refusals::{closed, input_failed};
 use super::requests::PendingKind;
 use crate::encoded::EncodedOnce;
 use crate::listener::Listener;
 use crate::settlement::receipt_of;
 
+/// How a link has learned of the end.
+#[derive(Clone, Copy)]
+pub(super) enum EndSource<'a> {
+    /// From this owner, behind all outputs for the seats that its stream serves.
+    Stream(&'a NodeLife),
+    /// From the store, so any seat may be behind. The match has ended on this node; none if it was lost.
+    Row(Option<&'a NodeLife>),
+}
+
 impl<L: Listener> MatchLink<L> {
     /// Ends the link when the match is over and has no owner that could answer: everyone here is told how it ended, and
     /// leaves.
     pub fn end_without_owner(&mut self, over: &Over) {
-        self.end(over, self.last);
+        self.end_by_row(over, None);
+    }
+
+    /// Ends the link when the store says that the match is over. The seats get their last views from `owner`.
+    pub(crate) fn end_by_row(&mut self, over: &Over, owner: Option<&NodeLife>) {
+        self.end(over, self.last, EndSource::Row(owner));
         if let Some(ending) = &self.ending {
             for (_, pending) in std::mem::take(&mut self.pending) {
                 pending.end(self.match_id, ending);
@@ -28,7 +47,7 @@ impl<L: Listener> MatchLink<L> {
 
     /// The match is over: everyone in it is told how it ended, and leaves. A connection that follows its player still
     /// waits for the owner's answer, because the player may have been transferred before the end, which has this `seq`.
-    pub(super) fn end(&mut self, over: &Over, seq: u64) {
+    pub(super) fn end(&mut self, over: &Over, seq: u64, source: EndSource<'_>) {
         if self.ending.is_some() {
             return;
         }
@@ -53,19 +72,34 @@ impl<L: Listener> MatchLink<L> {
             Over::Failed { reason } if TrapKind::ALL.iter().any(|kind| kind.as_str() == reason) => input_failed(reason),
             Over::Failed { .. } | Over::Ended { .. } | Over::Lost => closed(Some(&message)),
         };
+        let receipt = match &message {
+            ServerMessage::MatchEnded { receipt, .. } => *receipt,
+            _ => None,
+        };
         let mut shared = EncodedOnce::default();
-        for (_, mut local) in std::mem::take(&mut self.seats) {
-            local.flush_ack(match_id);
-            local.session.forget_match(match_id);
-            let frame = shared.frame(local.session.encoding(), |encoding| message.encode(None, encoding));
-            local.session.push(frame);
-            if let ServerMessage::MatchEnded {
-                receipt: Some(receipt), ..
-            } = &message
-            {
-                local.session.await_settlement(match_id, *receipt);
+        for (seat, local) in std::mem::take(&mut self.seats) {
+            let keeper = match source {
+                _ if local.is_leaving => None,
+                EndSource::Stream(owner) => {
+                    (local.is_unserved || local.awaits_reset || self.lacks_state()).then_some(owner)
+                }
+                EndSource::Row(owner) => owner,
+            };
+            let session = Arc::clone(&local.session);
+            session.forget_match(match_id);
+            let ending = EndingSeat {
+                match_id,
+                since: local.heard_to(self.last),
+                seat,
+                local,
+                end: shared.frame(session.encoding(), |encoding| message.encode(None, encoding)),
+                receipt,
+                unanswered: unanswered.clone(),
+            };
+            match keeper {
+                Some(owner) => session.end_with_last_view(owner, ending),
+                None => ending.end(None),
             }
-            local.refuse_waiting(&unanswered);
         }
         self.detaching.clear();
         for (_, pending) in self.pending.extract_if(.., |_, pending| pending.moved_from().is_none()) {

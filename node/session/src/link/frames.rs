@@ -5,6 +5,7 @@ use rookery_protocol::client::ServerMessage;
 use rookery_protocol::peer::{DownFrame, Item, UpBody};
 use rookery_runtime::matches::part::SEQ_PER_INCARNATION;
 
+use super::ending::EndSource;
 use super::input_queue::Pace;
 use super::refusals::{not_joined, unavailable};
 use super::requests::{JoinOptions, Pending, PendingKind};
@@ -81,6 +82,7 @@ impl<L: Listener> MatchLink<L> {
         for (seat, local) in &mut self.seats {
             let Some(served) = &frame.served else { break };
             let index = served.binary_search_by_key(seat, |(seat, _)| *seat);
+            local.served_to = local.heard_to(self.last);
             local.is_unserved = index.map_or(true, |index| served[index].1 >= self.last);
         }
         for (seat, pace) in frame.paces {
@@ -222,7 +224,7 @@ impl<L: Listener> MatchLink<L> {
             }
             Item::Over(over) => {
                 self.feed_last(now_ms);
-                self.end(&over, frame_last);
+                self.end(&over, frame_last, EndSource::Stream(from));
             }
             Item::Step(step) => self.state_step(now_ms, &step, from, uplink),
             Item::Snapshot(snapshot) => self.state_snapshot(now_ms, &snapshot, uplink),

@@ -1,26 +1,105 @@
-//! Sends a client that comes back after the end of its match what it has missed, as a link would have done before the end.
+//! Sends a client the last view of its match, and then the end. The view has all that the match's stream has not brought it: outputs, roster,
+//! published values and synced state. `hub::last_view` fetches it.
 
-use rookery_protocol::MatchId;
-use rookery_protocol::client::{ResumedMatch, ServerMessage};
+use bytes::Bytes;
+use rookery_protocol::client::{MatchJoined, ResumedMatch, ServerMessage};
+use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::last_view::LastView;
+use rookery_protocol::{MatchId, PlayerId, Seat};
 
 use super::delivery::{send_missed, send_values};
-use super::state::send_view;
+use super::seats::{LocalSeat, answer_applied};
+use super::state::{Feed, send_view};
 use crate::listener::Listener;
 
-/// Queues what the client lacks after the output `since`, and then `end`. Returns the match for `session.opened`.
-pub(crate) fn send(
+/// A seat of a match that is over, whose client has not been told yet. Every seat of a link ends as one of these.
+pub struct EndingSeat<L> {
+    pub(crate) match_id: MatchId,
+    /// The client has the outputs up to this one.
+    pub(crate) since: u64,
+    pub(super) seat: Seat,
+    pub(super) local: LocalSeat<L>,
+    /// The encoded message of the end.
+    pub(super) end: Bytes,
+    /// The receipt of an unconfirmed result.
+    pub(super) receipt: Option<u64>,
+    /// The answer to inputs that were not applied.
+    pub(super) unanswered: Refusal,
+}
+
+impl<L: Listener> EndingSeat<L> {
+    pub(crate) fn player(&self) -> PlayerId {
+        self.local.session.player()
+    }
+
+    /// Queues the last view, if there is one, and the end.
+    pub(crate) fn end(self, view: Option<&LastView>) {
+        let (match_id, mut local) = (self.match_id, self.local);
+        if let Some(view) = view.filter(|view| view.seat == self.seat) {
+            if view.n > local.inputs.acked() {
+                local.ack = Some((view.n, view.seq, 0));
+                for input in local.inputs.acknowledge(view.n) {
+                    answer_applied(&*local.session, match_id, &input);
+                }
+            }
+            local.flush_ack(match_id);
+            // A reset takes from a client the rows that it has as published values.
+            let feed = local
+                .feed
+                .take()
+                .filter(|feed| feed.has_frames() || view.missed.is_some());
+            send(&*local.session, match_id, view, feed.map(|feed| *feed));
+        }
+        local.flush_ack(match_id);
+        local.session.push(self.end);
+        if let Some(receipt) = self.receipt {
+            local.session.await_settlement(match_id, receipt);
+        }
+        local.refuse_waiting(&self.unanswered);
+    }
+}
+
+/// Queues what a client without a link lacks after the output `since`, and then `end`. Returns the match for `session.opened`.
+pub(crate) fn resume(
     session: &impl Listener,
     target: MatchId,
     since: u64,
-    view: LastView,
+    view: &LastView,
     end: &ServerMessage,
 ) -> ResumedMatch {
-    let LastView { head, seat, n, seq, .. } = &view;
+    send(session, target, view, None);
+    session.send(None, end);
+    ResumedMatch {
+        target,
+        seat: view.seat,
+        seq: since,
+        n: view.n,
+        codec: view.head.codec,
+    }
+}
+
+/// The answer to a join that a last view follows.
+pub(crate) fn joined(target: MatchId, since: u64, at_ms: u64, view: &LastView) -> ServerMessage {
+    ServerMessage::MatchJoined(MatchJoined {
+        target,
+        module: view.head.module.clone(),
+        seat: view.seat,
+        seq: since.min(view.seq),
+        n: view.n,
+        at: at_ms,
+        players: view.players.clone(),
+        codec: view.head.codec,
+        tick_hz: view.head.tick_hz,
+        rejoined: true,
+        synced: view.head.synced,
+    })
+}
+
+fn send(session: &impl Listener, target: MatchId, view: &LastView, feed: Option<Feed>) {
     match &view.missed {
-        Some(missed) => send_missed(session, target, head, missed),
+        Some(missed) => send_missed(session, target, &view.head, missed),
         None => {
-            let (seq, n, players) = (*seq, *n, view.players.clone());
+            let (seq, n, players) = (view.seq, view.n, view.players.clone());
             session.send(
                 None,
                 &ServerMessage::MatchReset {
@@ -32,16 +111,6 @@ pub(crate) fn send(
             );
         }
     }
-    send_values(session, target, head, &view.values);
-    if let Some(snapshot) = &view.snapshot {
-        send_view(session, target, *seat, head.codec, snapshot);
-    }
-    session.send(None, end);
-    ResumedMatch {
-        target,
-        seat: *seat,
-        seq: since,
-        n: *n,
-        codec: head.codec,
-    }
+    send_values(session, target, &view.head, &view.values);
+    send_view(session, target, view, feed);
 }

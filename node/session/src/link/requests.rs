@@ -100,10 +100,11 @@ impl<L: Listener> Pending<L> {
     }
 
     fn send_refusal(self, match_id: MatchId, refusal: Refusal) {
+        let since = self.returning().map(|returning| returning.seq);
         match self.reply {
             // The receiver is gone when the session is closed.
             Some(reply) => drop(reply.send(Err(refusal))),
-            None => self.session.refuse_join(match_id, self.id, refusal),
+            None => self.session.refuse_join_since(match_id, self.id, since, refusal),
         }
     }
 }
@@ -138,10 +139,11 @@ pub struct SeatRequest<L> {
 impl<L: Listener> SeatRequest<L> {
     /// Refuses the request.
     pub fn refuse(self, match_id: MatchId, refusal: Refusal) {
+        let since = self.options.returning.map(|returning| returning.seq);
         match self.reply {
             // The receiver is gone when the session is closed.
             Some(reply) => drop(reply.send(Err(refusal))),
-            None => self.session.refuse_join(match_id, self.id, refusal),
+            None => self.session.refuse_join_since(match_id, self.id, since, refusal),
         }
     }
 }

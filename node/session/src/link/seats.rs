@@ -39,6 +39,8 @@ pub(super) struct LocalSeat<L> {
     /// The owner had given the seat up, and the stream that runs now was opened for other seats. What comes in it would follow a gap, so
     /// the client gets nothing before its reset.
     pub(super) is_unserved: bool,
+    /// While the seat is unserved, the last output before the gap.
+    pub(super) served_to: u64,
     /// The session has asked to leave.
     pub(super) is_leaving: bool,
     /// The client's progress in the synced state; none before its first view, and after a reset.
@@ -57,6 +59,15 @@ impl<L: Listener> LocalSeat<L> {
     /// Whether the client of this seat gets the output.
     pub(super) fn hears(&self, seat: Seat, output: &Output) -> bool {
         !self.is_unserved && output.audience.includes(seat, self.role)
+    }
+
+    /// Up to which output the client has all, if the link has all up to `last`. No match reaches `u64::MAX`, so that leads to a reset.
+    pub(super) fn heard_to(&self, last: u64) -> u64 {
+        match (self.awaits_reset, self.is_unserved) {
+            (true, _) => u64::MAX,
+            (false, true) => self.served_to,
+            (false, false) => last,
+        }
     }
 
     /// Tells the client that outputs are missing, and from where the match continues.
@@ -299,6 +310,7 @@ impl<L: Listener> MatchLink<L> {
             last_resent: None,
             awaits_reset: false,
             is_unserved: false,
+            served_to: 0,
             is_leaving: false,
             feed: None,
         };

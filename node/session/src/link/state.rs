@@ -11,8 +11,8 @@ mod published;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use rookery_protocol::client::PayloadCodec;
 use rookery_protocol::peer::UpBody;
+use rookery_protocol::peer::last_view::LastView;
 use rookery_protocol::{MatchId, NodeLife, Seat};
 use rookery_state::{Puts, Replica, Schema, Sight};
 
@@ -49,9 +49,10 @@ enum Urgency {
     Last,
 }
 
-/// Sends a seat that has no link its view of a snapshot.
-pub(super) fn send_view(session: &impl Listener, match_id: MatchId, seat: Seat, codec: PayloadCodec, snapshot: &[u8]) {
-    let replica = Replica::from_snapshot(snapshot).ok();
+/// Sends a seat its part of the synced state in a last view, through the feed that it had, if any.
+pub(super) fn send_view(session: &impl Listener, match_id: MatchId, view: &LastView, feed: Option<Feed>) {
+    let (seat, codec) = (view.seat, view.head.codec);
+    let replica = (view.snapshot.as_ref()).and_then(|snapshot| Replica::from_snapshot(snapshot).ok());
     if let Some(replica) = replica.filter(|replica| replica.input_of(seat).is_some()) {
         let mut copy = StateCopy {
             match_id,
@@ -59,7 +60,9 @@ pub(super) fn send_view(session: &impl Listener, match_id: MatchId, seat: Seat, 
             replica,
             sight: Sight::default(),
         };
-        Feed::new(session, match_id).send(0, (session, seat), &mut copy, &mut Allowances::default());
+        let mut feed = feed.unwrap_or_else(|| Feed::new(session, match_id));
+        feed.viewer = None;
+        feed.send(0, (session, seat), &mut copy, &mut Allowances::default());
     }
 }
 
@@ -141,6 +144,11 @@ impl<L: Listener> MatchLink<L> {
         self.feed_last(now_ms);
         self.forget_state();
         self.seats.values_mut().for_each(|local| local.feed = None);
+    }
+
+    /// Whether the match has synced state of which the link has no copy.
+    pub(super) fn lacks_state(&self) -> bool {
+        self.state.copy.is_none() && self.head.as_ref().is_some_and(|head| head.synced)
     }
 
     /// Drops the copy. Clients get nothing until the next snapshot.

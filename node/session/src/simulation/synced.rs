@@ -91,6 +91,7 @@ struct Socket {
     number: AtomicU64,
     has_state: bool,
     frames: Mutex<VecDeque<Bytes>>,
+    ending: Mutex<Option<EndingSeat<Socket>>>,
 }
 
 impl Listener for Socket {
@@ -128,6 +129,9 @@ impl Listener for Socket {
     fn seated(&self, _: MatchId, _: Seat) {}
     fn lose_seat(&self, _: MatchId) {}
     fn forget_match(&self, _: MatchId) {}
+    fn end_with_last_view(&self, _: &NodeLife, seat: EndingSeat<Self>) {
+        *self.ending.lock() = Some(seat);
+    }
     fn replaced(&self) {}
     fn follow(self: &Arc<Self>, _: Moved) {
         panic!("nobody is transferred");
@@ -335,6 +339,7 @@ impl Game {
             number: number.into(),
             has_state: player < 4,
             frames: Mutex::default(),
+            ending: Mutex::default(),
         });
         let request = SeatRequest {
             session: Arc::clone(&socket),
@@ -363,7 +368,13 @@ impl Game {
         act(&mut self.room, self.now_ms, &mut Vec::new());
         self.room.finish_busy(self.now_ms, &mut Vec::new());
         assert_eq!(self.room.match_end(), end.as_ref());
-        let Some(state) = self.room.game().part().state().filter(|_| seq_of(&self.room) != before) else {
+        if seq_of(&self.room) != before {
+            self.note_views();
+        }
+    }
+
+    fn note_views(&mut self) {
+        let Some(state) = self.room.game().part().state() else {
             return;
         };
         for (seat, n) in (1..=5).filter_map(|seat| Some((seat, state.input_of(seat)?))) {
@@ -410,6 +421,7 @@ impl Game {
     fn play(&mut self, index: usize) {
         let (sends, now_ms) = (self.one_in(8), self.now_ms);
         let player = &mut self.players[index];
+        ending::serve_last_view(&mut self.room, &player.socket.ending);
         if now_ms < player.stalled_until_ms {
             return;
         }
@@ -559,6 +571,7 @@ fn synced_state_rides_through_everything() {
     a_stalled_client_gets_one_catch_up();
     a_version_without_state_takes_the_rows_away();
     a_client_that_is_behind_gets_the_last_state_before_the_end();
+    a_gateway_that_is_behind_sends_the_last_state_before_the_end();
     an_input_in_a_frame_that_crosses_the_end_is_not_refused();
     old_clients_take_turns_when_their_rows_are_too_much_work();
     let count = std::env::var("ROOKERY_SEEDS").map_or(scaled(2, 6), |seeds| seeds.parse().unwrap());
@@ -639,6 +652,41 @@ fn a_client_that_is_behind_gets_the_last_state_before_the_end() {
         [1, 1]
     );
     assert_eq!(game.players[0].state()["ticks"], game.players[1].state()["ticks"]);
+}
+
+fn a_gateway_that_is_behind_sends_the_last_state_before_the_end() {
+    for (way, is_taken_over) in ending::WAYS.into_iter().flat_map(|way| [(way, false), (way, true)]) {
+        let mut game = Game::new(7, &versions().ticking[0]);
+        (0..100).for_each(|_| game.step(true));
+        let seats = Vec::from_iter(game.players.iter().map(|player| player.seat.unwrap()));
+        // This gateway has the old client too.
+        game.gateways[1].is_full = true;
+        (0..100).for_each(|_| game.step(true));
+        if is_taken_over {
+            game.kill_owner();
+        }
+        (0..500).for_each(|_| game.step(true));
+        let Gateway {
+            life,
+            link,
+            uplink,
+            is_full,
+            ..
+        } = &mut game.gateways[1];
+        *is_full = false;
+        way.end(game.now_ms, &mut game.room, life, link, uplink);
+        game.note_views();
+        (0..100).for_each(|_| game.step(false));
+        let state = game.room.game().part().state().unwrap();
+        for (player, seat) in game.players.iter().zip(seats) {
+            let last = without_empty_tables(state.view(seat));
+            assert_eq!(
+                (player.state(), player.count("match.ended")),
+                (last, 1),
+                "{way:?}, seat {seat}"
+            );
+        }
+    }
 }
 
 fn an_input_in_a_frame_that_crosses_the_end_is_not_refused() {

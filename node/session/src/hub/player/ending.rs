@@ -17,6 +17,24 @@ use super::Hub;
 const LOOKS: usize = 4;
 const LOOK_AGAIN: Duration = Duration::from_millis(150);
 
+/// The row of a match does not have its end yet, or cannot be read.
+pub(crate) struct Unrecorded;
+
+impl From<StoreError> for Unrecorded {
+    fn from(_: StoreError) -> Self {
+        Self
+    }
+}
+
+impl From<Unrecorded> for Refusal {
+    fn from(_: Unrecorded) -> Self {
+        Refusal::new(
+            ErrorCode::Unavailable,
+            "the match is over, and its record is not available yet",
+        )
+    }
+}
+
 /// How a match ended.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Ending {
@@ -100,21 +118,25 @@ impl Hub {
     /// Adds to the refusal of a join how the match ended. The record waits for the match's last writes; until it can be read the client
     /// is told to try again, since it would not ask for the result after `match.closed`.
     pub async fn with_ending(&self, match_id: MatchId, player: PlayerId, refusal: Refusal) -> Refusal {
+        match self.final_row(match_id).await {
+            Ok(Some(row)) => match self.ending(&row, player).await {
+                Ok(ending) => ending.refusal(),
+                Err(_) => Unrecorded.into(),
+            },
+            Ok(None) => refusal,
+            Err(unrecorded) => unrecorded.into(),
+        }
+    }
+
+    /// Reads the row of a match that is said to be over, and waits a moment for it to have the end. None if there is no row.
+    pub(crate) async fn final_row(&self, match_id: MatchId) -> Result<Option<MatchRow>, Unrecorded> {
         for _ in 0..LOOKS {
-            match self.context().store().read_match(match_id).await {
-                Ok(None) => return refusal,
-                Ok(Some(row)) if row.status.is_live() => tokio::time::sleep(LOOK_AGAIN).await,
-                Ok(Some(row)) => match self.ending(&row, player).await {
-                    Ok(ending) => return ending.refusal(),
-                    Err(_) => break,
-                },
-                Err(_) => break,
+            match self.context().store().read_match(match_id).await? {
+                Some(row) if row.status.is_live() => tokio::time::sleep(LOOK_AGAIN).await,
+                row => return Ok(row),
             }
         }
-        Refusal::new(
-            ErrorCode::Unavailable,
-            "the match is over, and its record is not available yet",
-        )
+        Err(Unrecorded)
     }
 }
 

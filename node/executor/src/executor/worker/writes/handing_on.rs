@@ -63,6 +63,12 @@ impl Worker {
             ending.is_written = true;
             let match_id = owned.room.id();
             self.threads.home_of(match_id).ending().remove(&match_id);
+            // Returning players wait for the row, so their time counts from now, however long the store was away.
+            let now_ms = self.clock.as_millis() as u64;
+            let is_kept = self.threads.last_views.lock().renew(now_ms, match_id);
+            if !is_kept && let Some(ended) = owned.room.for_returning_players() {
+                self.threads.last_views.lock().keep(now_ms, match_id, ended);
+            }
             self.step_room(slot, |room, _, _| room.confirm_end(commits));
             self.touch(slot);
         }
