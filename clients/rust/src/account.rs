@@ -8,6 +8,7 @@ use futures_util::future::BoxFuture;
 use rookery_protocol::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
+use tokio::time::Instant;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 use crate::error::{Code, Error};
@@ -16,6 +17,11 @@ const ANSWER: Duration = Duration::from_secs(8);
 /// An export has all that a player has stored, which the default limits let be 32 MB.
 const EXPORT: Duration = Duration::from_secs(120);
 const ANSWER_MAX: u64 = 128 << 20;
+
+/// For how long a call is repeated while it is refused with `retry_ms`.
+const REPEAT_FOR: Duration = Duration::from_secs(60);
+/// The most that is added to such a wait, so that clients that were refused together do not return together.
+const JITTER_MS: u64 = 1_000;
 
 /// A player's credentials. Store them to sign in as the same player later, and treat them as a secret.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -124,8 +130,29 @@ pub(crate) async fn post(places: Vec<String>, call: &'static str, body: Value) -
     post_as(places, call, body, None).await
 }
 
-/// Asks the nodes one after the other until one answers.
+/// Makes a call, and repeats it when the node says so.
 pub(crate) async fn post_as(
+    places: Vec<String>,
+    call: &'static str,
+    body: Value,
+    access_token: Option<String>,
+) -> Result<Value, Error> {
+    let began = Instant::now();
+    loop {
+        let answer = post_once(places.clone(), call, body.clone(), access_token.clone()).await;
+        let Some(retry_ms) = answer.as_ref().err().and_then(Error::retry_ms) else {
+            return answer;
+        };
+        let pause = Duration::from_millis(retry_ms.saturating_add(rand::random_range(0..JITTER_MS)));
+        if began.elapsed() + pause > REPEAT_FOR {
+            return answer;
+        }
+        tokio::time::sleep(pause).await;
+    }
+}
+
+/// Asks the nodes one after the other until one answers.
+async fn post_once(
     places: Vec<String>,
     call: &'static str,
     body: Value,

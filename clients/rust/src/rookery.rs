@@ -76,7 +76,7 @@ impl Connect {
         self
     }
 
-    /// Signs in as a new guest.
+    /// Signs in as a new guest. Like every account call, it is repeated for up to a minute while the node refuses it with `retry_ms`.
     ///
     /// # Errors
     /// The URL is invalid, the name is refused, or no node answers.

@@ -133,3 +133,17 @@ async fn a_session_whose_guest_is_gone_goes_offline_and_not_on_as_another_player
         [r#"refresh {"refresh_token":"stolen"}"#]
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_account_call_is_repeated_when_the_node_says_so_for_a_minute_at_most() {
+    for (password, calls, refusal) in [
+        ("crowded", 3, None),
+        ("overrun", 3, Some(ErrorCode::RateLimited)),
+        ("stolen", 1, Some(ErrorCode::Unauthenticated)),
+    ] {
+        let server = Server::start(opens).await;
+        let answer = Rookery::connect(server.url()).register("Ana", password).await;
+        assert_eq!(answer.err().map(|error| error.code), refusal.map(Code::Server));
+        assert_eq!(server.heard.lock().unwrap().accounts.len(), calls, "{password}");
+    }
+}

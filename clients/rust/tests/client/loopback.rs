@@ -130,6 +130,9 @@ async fn account(mut stream: TcpStream, heard: Arc<Mutex<Heard>>) {
             "401 Unauthorized",
             json!({"code": "unauthenticated", "message": "no", "details": {}}),
         )
+    } else if body.contains("overrun") || body.contains("crowded") && count < 3 {
+        let refusal = json!({"code": "rate_limited", "message": "no", "details": {"retry_ms": 25_000}});
+        ("429 Too Many Requests", refusal)
     } else if body.contains("forged") {
         let refusal = json!({"code": "unauthenticated", "message": "no", "details": {"provider": "steam"}});
         ("401 Unauthorized", refusal)
