@@ -28,6 +28,7 @@ use rookery_boxed::boxed;
 use rookery_cluster::facts::{REGION, ZONE, zone_fact};
 use rookery_gossip::{Cluster, MemberState};
 
+use socket2::SockRef;
 use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
@@ -69,6 +70,9 @@ const REFUSED_POLL: Duration = Duration::from_millis(500);
 /// The most time for leaving the cluster, and again for ending the tasks. What is not done by then is dropped.
 const STOP_WITHIN: Duration = Duration::from_secs(3);
 
+/// Connections that may wait to be accepted, if the system allows so many. With Tokio's 128, a part of a crowd connects a second late.
+const BACKLOG: i32 = 4_096;
+
 /// The database was replaced by an earlier state on purpose. Nothing that the node holds in memory can be relied on any more, so it stops
 /// without writing anything, and should be started again.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
@@ -103,6 +107,7 @@ impl Listeners {
         let tcp = |key: &'static str, address: SocketAddr| async move {
             TcpListener::bind(address)
                 .await
+                .and_then(|listener| SockRef::from(&listener).listen(BACKLOG).map(|()| listener))
                 .with_context(|| format!("cannot listen on {address} (listen.{key})"))
         };
         let peer =

@@ -91,3 +91,27 @@ async fn a_guest_who_gets_a_name_keeps_everything() {
     let next = elsewhere.create("echo").await;
     assert_eq!(elsewhere.join(&next).await.unwrap()["players"][0]["name"], "Ana");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_class_registers_and_signs_in_together_from_one_address() {
+    let (cluster, pupils) = (TestCluster::start(2).await, rookery_features::scaled(60, 200));
+    // Each node has its own `limits.accounts`.
+    for (node, path) in [(0, "/v1/auth/register"), (1, "/v1/auth/login")] {
+        let http = &rookery_tests::harness::Ops::new(cluster.node(node).client_address());
+        let pupil = |number| async move {
+            loop {
+                let body = json!({"name": format!("pupil{number}"), "password": "correct horse"});
+                let (asked, (status, answer)) = (Instant::now(), http.post(path, body).await);
+                if status == 200 {
+                    break;
+                }
+                // On a busy machine a password may wait for as long as the queue allows.
+                let has_waited = asked.elapsed() >= Duration::from_secs(6);
+                assert!(has_waited && answer["details"]["retry_ms"].is_u64(), "{answer}");
+            }
+        };
+        futures_util::future::join_all((0..pupils).map(pupil)).await;
+        let checked = cluster.ops(node).metric("rookery_password_wait_seconds_count").await;
+        assert_eq!(checked, Some(f64::from(pupils)));
+    }
+}
