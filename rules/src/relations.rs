@@ -5,6 +5,7 @@ mod graph;
 mod name;
 pub(crate) mod op;
 pub mod rules;
+mod tries;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +15,7 @@ use rookery_protocol::{GroupId, PlayerId};
 pub use self::change::{GroupRow, Limit, Relate, RelateRefusal, SocialLimits, Target};
 pub use self::graph::{Graph, Link, Told};
 pub use self::name::BadGroup;
+pub use self::tries::Tries;
 use crate::notifications::NewNotification;
 
 /// Relations and new notifications. They are one subject, because both lock players' inboxes.

@@ -153,6 +153,10 @@ pub const MIGRATIONS: &[Migration] = &[
         sql: migration!("0026_lost_writes"),
         min_build: 1,
     },
+    Migration {
+        sql: migration!("0027_tries_and_visitors"),
+        min_build: 1,
+    },
 ];
 
 /// On PostgreSQL, nodes that start at the same time wait here for each other, for longer than a statement may usually

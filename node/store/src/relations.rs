@@ -10,6 +10,7 @@ mod lists;
 mod lookups;
 pub mod rows;
 mod sizes;
+mod tries;
 
 use rookery_boxed::boxed;
 use rookery_protocol::client::Relation;

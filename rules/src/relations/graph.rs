@@ -9,6 +9,7 @@ use rookery_protocol::client::{GroupRole, Relation, RelationKind, RelationState}
 use rookery_protocol::{GroupId, PlayerId};
 
 use super::change::{GroupRow, Target};
+use super::tries::Tries;
 
 /// One player's side of a relation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,7 +19,7 @@ pub struct Link {
     /// The last player who invited this one, or this one if they asked to join.
     pub inviter: Option<PlayerId>,
     /// Invitations and requests to join since the relation was last active.
-    pub tries: u32,
+    pub tries: Tries,
     pub at_ms: u64,
 }
 
@@ -27,13 +28,13 @@ impl Link {
         state: RelationState::None,
         role: None,
         inviter: None,
-        tries: 0,
+        tries: Tries::NONE,
         at_ms: 0,
     };
 
     /// Whether the link needs no row.
     pub fn is_void(&self) -> bool {
-        self.state == RelationState::None && self.tries == 0
+        self.state == RelationState::None && self.tries == Tries::NONE
     }
 
     pub fn is_pending(&self) -> bool {

@@ -12,6 +12,7 @@ use rookery_protocol::{GroupId, PlayerId};
 
 use super::change::{GroupRow, Limit, Relate, RelateRefusal, SocialLimits, Target};
 use super::graph::{Graph, Link};
+use super::tries::Tries;
 
 /// The most invitations of one kind that wait for a player. A group has as many open invitations, and as many requests to join.
 pub const INVITATIONS_MAX: u32 = 100;
@@ -81,9 +82,8 @@ impl Rules<'_> {
                 self.check_room(player, Target::Friend(other))?;
                 self.send_invitation(player, other, Target::Friend(player))?;
                 // The invitations that `player` had from `other` still count against `other`.
-                let (state, tries) = (Asked, self.tries(&own));
                 self.graph
-                    .set(player, Target::Friend(other), Link { state, tries, ..own });
+                    .set(player, Target::Friend(other), Link { state: Asked, ..own });
                 Ok(())
             }
         }
@@ -281,15 +281,9 @@ impl Rules<'_> {
         Link {
             state,
             inviter: Some(by),
-            tries: self.tries(&before) + 1,
+            tries: before.tries.begin(self.graph.now_ms),
             ..before
         }
-    }
-
-    /// The tries of a link that still count.
-    fn tries(&self, link: &Link) -> u32 {
-        let is_old = link.state == RelationState::None && link.at_ms + TRIES_COUNT_MS <= self.graph.now_ms;
-        if is_old { 0 } else { link.tries }
     }
 
     fn expire(&mut self, player: PlayerId, target: Target) {
@@ -306,7 +300,17 @@ impl Rules<'_> {
     fn end(&mut self, player: PlayerId, target: Target) {
         let (state, role) = (RelationState::None, None);
         let before = self.graph.link(player, target);
-        self.graph.set(player, target, Link { state, role, ..before });
+        let tries = before.tries.end(self.graph.now_ms);
+        self.graph.set(
+            player,
+            target,
+            Link {
+                state,
+                role,
+                tries,
+                ..before
+            },
+        );
     }
 
     // Limits
@@ -342,17 +346,10 @@ impl Rules<'_> {
     }
 
     fn check_tries(&self, earlier: impl Iterator<Item = Link>) -> Verdict {
-        let (mut tries, mut retry_ms) = (0, TRIES_COUNT_MS);
-        for link in earlier.filter(|link| self.tries(link) > 0) {
-            tries += link.tries;
-            if link.state == RelationState::None {
-                retry_ms = retry_ms.min(link.at_ms + TRIES_COUNT_MS - self.graph.now_ms);
-            }
-        }
-        if tries < TRIES_MAX {
-            Ok(())
-        } else {
-            Err(RelateRefusal::TooOften { retry_ms })
+        let tries: Tries = earlier.flat_map(|link| link.tries.until_ms()).collect();
+        match tries.retry_ms(self.graph.now_ms) {
+            Some(retry_ms) => Err(RelateRefusal::TooOften { retry_ms }),
+            None => Ok(()),
         }
     }
 }

@@ -208,6 +208,52 @@ fn a_player_is_invited_five_times_a_day_by_another_whatever_the_invitations_are_
 }
 
 #[test]
+fn each_try_counts_until_a_day_after_its_own_end() {
+    for seed in 0..60 {
+        let (mut random, (mut world, group)) = (StdRng::seed_from_u64(seed), World::with_group());
+        world.remove(3, 3, group).unwrap();
+        let (by, player) = (player(0), player(5));
+        let (unfriend, remove) = (
+            Relate::Unfriend { player, other: by },
+            Relate::Remove {
+                by: None,
+                player,
+                group,
+            },
+        );
+        let mut ends: Vec<u64> = Vec::new();
+        for _ in 0..60 {
+            world.0.now_ms += random.random_range(0..TRIES_COUNT_MS / 4);
+            // Invitations in the other direction renew nothing either.
+            let _ = world.make(Relate::Invite { player, other: by });
+            world.make(unfriend.clone()).unwrap();
+            let (change, ending) = match (seed % 2, random.random_bool(0.5)) {
+                (0, _) => (Relate::Join { player, group }, &remove),
+                (_, true) => (Relate::Add { by, player, group }, &remove),
+                (_, false) => (
+                    Relate::Invite {
+                        player: by,
+                        other: player,
+                    },
+                    &unfriend,
+                ),
+            };
+            let verdict = world.make(change);
+            ends.retain(|end_ms| end_ms + TRIES_COUNT_MS > world.0.now_ms);
+            if ends.len() == TRIES_MAX as usize {
+                let retry_ms = ends[0] + TRIES_COUNT_MS - world.0.now_ms;
+                assert_eq!(verdict, Err(RelateRefusal::TooOften { retry_ms }), "seed {seed}");
+                continue;
+            }
+            assert_eq!(verdict, Ok(()), "seed {seed}");
+            world.0.now_ms += random.random_range(0..TRIES_COUNT_MS / 10);
+            world.make(ending.clone()).unwrap();
+            ends.push(world.0.now_ms);
+        }
+    }
+}
+
+#[test]
 fn a_group_is_asked_five_times_a_day_by_one_player() {
     let (mut world, group) = World::with_group();
     world.remove(3, 3, group).unwrap();

@@ -23,6 +23,7 @@ suite! {
     names_of_groups_are_one_in_every_case_and_spelling,
     a_group_without_a_size_is_counted_once_and_a_copy_keeps_it,
     invitations_end_and_are_forgotten,
+    tries_keep_their_own_times_until_an_earlier_version_writes,
     a_block_keeps_a_player_out_of_a_party,
 }
 
@@ -74,7 +75,7 @@ async fn stored(store: &Store) -> Graph {
     for row in all("select * from player_groups").await {
         graph.load_group(rows::group(&row).unwrap());
     }
-    for row in all("select * from relations").await {
+    for row in all("select * from relations natural left join relation_tries").await {
         graph.load_link(
             row.parse("player").unwrap(),
             rows::target(&row).unwrap(),
@@ -468,6 +469,30 @@ async fn invitations_end_and_are_forgotten(place: &Place) {
         assert_eq!(stored(&store).await.links().count(), rows);
     }
     assert_eq!(store.friends_of(ana).await.unwrap(), [cid]);
+}
+
+async fn tries_keep_their_own_times_until_an_earlier_version_writes(place: &Place) {
+    let (store, [player, other]) = (place.open().await, [1, 2].map(player));
+    introduce(&store, [other]).await;
+    for round in 0..rules::TRIES_MAX {
+        relate(&store, Relate::Invite { player, other }).await.unwrap();
+        relate(&store, Relate::Unfriend { player, other }).await.unwrap();
+        if round == 0 {
+            execute(&store, "update relations set at = at - 23 * 3600000").await;
+        }
+    }
+    let hours_left = async || match relate(&store, Relate::Invite { player, other }).await {
+        Err(RelateRefusal::TooOften { retry_ms }) => retry_ms.div_ceil(3_600_000),
+        answer => panic!("{answer:?}"),
+    };
+    assert_eq!(hours_left().await, 1);
+    execute(&store, "update relations set at = at - 1").await;
+    assert_eq!(hours_left().await, 24);
+
+    execute(&store, "update relations set at = at - 25 * 3600000").await;
+    store.sweep_relations().await.unwrap();
+    let left = store.read(&Sql::both("select 1 from relation_tries"), args![]).await;
+    assert!(left.unwrap().is_empty());
 }
 
 async fn a_block_keeps_a_player_out_of_a_party(place: &Place) {

@@ -117,6 +117,8 @@ pub const TABLES: &[Table] = &[
         },
         rows!(delete "relations" by "player, kind, target" where "target = $1 and kind <> 'friend'"),
     ]),
+    // Its rows go with their relations.
+    table("relation_tries", None, &[]),
     table("player_groups", Some(&GROUPS), &[
         rows!(update "player_groups" by "id" set "name = 'group-' || id, name_key = 'group-' || id || ' ', founder = null"
               where "founder = $1"),
@@ -177,7 +179,10 @@ pub const TABLES: &[Table] = &[
     table("recorded_matches", None, &[Step::Record(VOID)]),
     // The pieces of void recordings are deleted after the last step.
     table("recording_pieces", None, &[]),
-    table("match_logs", None, &[Step::Record(in_list!("delete from match_logs where match_id"))]),
+    table("match_logs", None, &[
+        Step::Record(in_list!("delete from match_logs where match_id")),
+        rows!(delete "match_logs" by "match_id, last_us" where "visitor = $1"),
+    ]),
     table("applied_effects", None, &[Step::Record(in_list!("delete from applied_effects where match_id"))]),
     // After the matches, whose players move here when a record is deleted.
     table("webhook_players", None, &[Step::Webhooks {

@@ -13,6 +13,7 @@ use rookery_rules::names::{fold, spellings};
 use rookery_rules::relations::{Relate, Social, Target, Told};
 
 use super::rows;
+use super::tries::{self, PUT_TRIES, with_tries};
 use crate::StoreError;
 use crate::inboxes::{self, Inbox};
 use crate::sql::{Arg, Sql, Transaction};
@@ -39,23 +40,32 @@ pub(super) const LOCK_GROUPS: Sql = Sql {
 };
 
 const PLAYERS_OF_GROUPS: Sql = Sql {
-    sqlite: "select r.* from json_each($1) as i cross join relations r on r.target = i.value
-             where r.kind <> 'friend' and r.kind = 'member' and r.state <> 'none'",
-    postgres: "select r.* from jsonb_array_elements_text($1::jsonb) as i (v), lateral (
-                   select * from relations where target = i.v and kind = 'member' and state <> 'none' offset 0) as r",
+    sqlite: with_tries!(
+        "from json_each($1) as i cross join relations r on r.target = i.value
+         where r.kind <> 'friend' and r.kind = 'member' and r.state <> 'none'"
+    ),
+    postgres: with_tries!(
+        "from jsonb_array_elements_text($1::jsonb) as i (v), lateral (
+             select * from relations where target = i.v and kind = 'member' and state <> 'none' offset 0) as r"
+    ),
 };
 
 /// Each row `[player, id]`: the player's relations with that player or group, and that player's invitations. A row may come twice.
 const LINKS: Sql = Sql {
-    sqlite: "select r.* from json_each($1) as p cross join relations r
+    sqlite: with_tries!(
+        "from (
+             select r.* from json_each($1) as p cross join relations r
                  on r.player = p.value ->> 0 and r.kind in ('friend', 'block', 'member') and r.target = p.value ->> 1
              union all
-             select r.* from json_each($1) as p cross join relations r on r.player = p.value ->> 0 and r.inviter = p.value ->> 1",
-    postgres: "select r.* from jsonb_array_elements($1::jsonb) as p (v), lateral (
-                   select l.* from (values ('friend'), ('block'), ('member')) as k (kind), lateral (
-                       select * from relations where player = p.v ->> 0 and kind = k.kind and target = p.v ->> 1 offset 0) as l
-                   union all
-                   select * from relations where player = p.v ->> 0 and inviter = p.v ->> 1 offset 0) as r",
+             select r.* from json_each($1) as p cross join relations r on r.player = p.value ->> 0 and r.inviter = p.value ->> 1) as r"
+    ),
+    postgres: with_tries!(
+        "from jsonb_array_elements($1::jsonb) as p (v), lateral (
+             select l.* from (values ('friend'), ('block'), ('member')) as k (kind), lateral (
+                 select * from relations where player = p.v ->> 0 and kind = k.kind and target = p.v ->> 1 offset 0) as l
+             union all
+             select * from relations where player = p.v ->> 0 and inviter = p.v ->> 1 offset 0) as r"
+    ),
 };
 
 /// Each row `[player, kind]`.
@@ -272,13 +282,14 @@ impl SocialDraft {
 
     async fn write_graph(&self, transaction: &mut Transaction) -> Result<(), StoreError> {
         let (links, groups) = self.social.graph.changed();
-        let (mut put, mut deleted) = (Vec::new(), Vec::new());
+        let (mut put, mut deleted, mut tried) = (Vec::new(), Vec::new(), Vec::new());
         for (player, target) in links {
             let (link, kind, id) = (
                 self.social.graph.link(player, target),
                 target.kind(),
                 target.to_string(),
             );
+            tried.extend(tries::row(player, target, &link));
             match link.is_void() {
                 true => deleted.push((player, kind, id)),
                 false => put.push((
@@ -288,7 +299,7 @@ impl SocialDraft {
                     link.state,
                     link.role,
                     link.inviter,
-                    link.tries,
+                    link.tries.until_ms().count(),
                     link.at_ms,
                 )),
             }
@@ -318,6 +329,7 @@ impl SocialDraft {
             (&INSERT_SIZES, founded.len(), founded_ids),
             (&DELETE_LINKS, deleted.len(), Arg::list(deleted)),
             (&PUT_LINKS, put.len(), Arg::list(put)),
+            (&PUT_TRIES, tried.len(), Arg::list(tried)),
         ];
         for (sql, count, list) in statements {
             if count > 0 {

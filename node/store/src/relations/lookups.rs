@@ -104,7 +104,7 @@ impl Store {
             .read("read_relations", &MEMBERSHIPS, vec![Arg::list(members)])
             .await?
         {
-            let role = rows::link(&row)?.role.ok_or(StoreError::Damaged { column: "role" })?;
+            let role = rows::role(&row)?.ok_or(StoreError::Damaged { column: "role" })?;
             roles.insert((row.parse("player")?, row.parse("target")?), role);
         }
         Ok(roles)

@@ -3,6 +3,7 @@
 use rookery_protocol::client::{GroupRole, Relation, RelationKind, RelationState};
 use rookery_rules::relations::{GroupRow, Link, Target};
 
+use super::tries;
 use crate::StoreError;
 use crate::sql::Row;
 
@@ -14,7 +15,7 @@ pub fn state(row: &Row) -> Result<RelationState, StoreError> {
     RelationState::parse(&row.get::<String>("state")?).ok_or(StoreError::Damaged { column: "state" })
 }
 
-fn role(row: &Row) -> Result<Option<GroupRole>, StoreError> {
+pub(super) fn role(row: &Row) -> Result<Option<GroupRole>, StoreError> {
     let read = |role: String| GroupRole::parse(&role).ok_or(StoreError::Damaged { column: "role" });
     row.get::<Option<String>>("role")?.map(read).transpose()
 }
@@ -27,14 +28,17 @@ pub fn target(row: &Row) -> Result<Target, StoreError> {
     })
 }
 
+/// Reads a row of `with_tries`.
 pub fn link(row: &Row) -> Result<Link, StoreError> {
-    Ok(Link {
+    let mut link = Link {
         state: state(row)?,
         role: role(row)?,
         inviter: row.parse_opt("inviter")?,
-        tries: row.unsigned("tries")? as u32,
         at_ms: row.unsigned("at")?,
-    })
+        ..Link::NONE
+    };
+    link.tries = tries::read(row, &link)?;
+    Ok(link)
 }
 
 pub fn group(row: &Row) -> Result<GroupRow, StoreError> {
