@@ -19,4 +19,5 @@ mod services {
     mod rooms;
     mod social;
     mod storage;
+    mod visitors;
 }

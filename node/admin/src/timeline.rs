@@ -6,6 +6,7 @@
 mod fields;
 mod gaps;
 mod kept;
+mod mask;
 pub mod shown;
 pub mod view;
 
@@ -20,13 +21,14 @@ use rookery_protocol::Seat;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::matches::event::{Event, Outcome};
 use rookery_runtime::matches::machine::{Applied, Match};
-use rookery_runtime::matches::part::StartRecord;
 use rookery_runtime::matches::recording::Playback;
 use rookery_runtime::wasm::Module;
 use rookery_store::Store;
+use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use self::kept::{Kept, Shelf};
+use self::mask::Mask;
 use self::shown::{effect_view, event_input, event_kind, output_view, payload};
 use self::view::{EventRequest, EventSummary, EventView, LoggedView, SeatView, TimelineRequest, TimelineView};
 
@@ -92,12 +94,13 @@ impl Timelines {
                 loaded => Some(loaded?),
             },
         };
+        let mask = Mask::of(&self.store, &kept.whole).await?;
         in_turn(turn, move || {
             if let Some(module) = module {
                 let ending = Replay::of(&kept, last, &module)?.ending()?;
                 kept.ending.get_or_init(|| ending);
             }
-            Ok(page(&kept, from.unwrap_or(0), limit))
+            Ok(page(&kept, &mask, from.unwrap_or(0), limit))
         })
         .await
     }
@@ -117,11 +120,12 @@ impl Timelines {
             return Err(absent(&kept, why));
         };
         let module = self.module(&kept, chapter).await?;
+        let mask = Mask::of(&self.store, &kept.whole).await?;
         in_turn(turn, move || {
             let is_before = |replay: &Replay| replay.chapter == chapter && replay.applied.record.no < event;
             let before = kept.replay.lock().take().filter(is_before);
             let mut replay = before.map_or_else(|| Replay::of(&kept, chapter, &module), Ok)?;
-            let view = replay.event(&kept, event, request.seat)?;
+            let view = replay.event(&kept, &mask, event, request.seat)?;
             // The last moments of a match are replayed in milliseconds, which is not worth an instance.
             *kept.replay.lock() = kept.stored.recorded.map(|_| replay);
             Ok(view)
@@ -163,8 +167,14 @@ async fn in_turn<T: Send + 'static>(
         .map_err(|_| Refusal::new(ErrorCode::Unavailable, "the node is stopping"))?
 }
 
-fn page(kept: &Kept, from: u64, limit: u32) -> TimelineView {
-    let Ending { diverged, seats, label } = kept.ending.get().cloned().unwrap_or_default();
+fn page(kept: &Kept, mask: &Mask, from: u64, limit: u32) -> TimelineView {
+    let Ending {
+        diverged,
+        mut seats,
+        mut label,
+    } = kept.ending.get().cloned().unwrap_or_default();
+    mask.seats(&mut seats);
+    label.values_mut().for_each(|value| *value = mask.text(value));
     let ((first, last), recorded) = (kept.whole.span(), kept.stored.recorded);
     let is_replayed = |event: u64| diverged.is_none_or(|diverged| event < diverged);
     let failed = kept.whole.failed().rev().filter(|event| is_replayed(*event));
@@ -175,12 +185,8 @@ fn page(kept: &Kept, from: u64, limit: u32) -> TimelineView {
         .records(from)
         .take_while(|(_, record)| is_replayed(record.no));
     let events = records.take(limit as usize).map(|(chapter, record)| {
-        summary(
-            (record.no, record.at_ms),
-            &record.event,
-            record.outcome,
-            chapter.start(),
-        )
+        let input = mask.input(&record.event, event_input(&record.event, chapter.start()));
+        summary((record.no, record.at_ms), &record.event, record.outcome, &input)
     });
     TimelineView {
         id: kept.match_id,
@@ -197,9 +203,8 @@ fn page(kept: &Kept, from: u64, limit: u32) -> TimelineView {
     }
 }
 
-fn summary((no, at_ms): (u64, u64), event: &Event, outcome: Outcome, start: &StartRecord) -> EventSummary {
+fn summary((no, at_ms): (u64, u64), event: &Event, outcome: Outcome, input: &Value) -> EventSummary {
     let (kind, seat) = event_kind(event);
-    let input = event_input(event, start);
     let preview = if input.is_null() {
         String::new()
     } else {
@@ -281,7 +286,7 @@ impl Replay {
         })
     }
 
-    fn event(&mut self, kept: &Kept, event: u64, seat: Option<Seat>) -> Result<EventView, Refusal> {
+    fn event(&mut self, kept: &Kept, mask: &Mask, event: u64, seat: Option<Seat>) -> Result<EventView, Refusal> {
         let (began, mut failure) = (Instant::now(), None);
         for number in self.playback.game().part().event_no() + 1..=event {
             if number == event {
@@ -308,10 +313,11 @@ impl Replay {
             Outcome::Trapped(kind) => Some(kind.as_str().into()),
             Outcome::Applied | Outcome::Refused | Outcome::Stale => None,
         };
-        Ok(EventView {
+        let input = mask.input(&record.event, event_input(&record.event, part.start()));
+        let mut view = EventView {
             recording: kept.id.clone(),
-            summary: summary((record.no, record.at_ms), &record.event, record.outcome, part.start()),
-            input: event_input(&record.event, part.start()),
+            summary: summary((record.no, record.at_ms), &record.event, record.outcome, &input),
+            input,
             outputs: applied.outputs.iter().map(|output| output_view(output)).collect(),
             effects: applied.effects.iter().map(|(_, effect)| effect_view(effect)).collect(),
             log: log.collect(),
@@ -321,6 +327,8 @@ impl Replay {
             seats: seats(game),
             state,
             saved: saved.map(|saved| fields::readable(payload(&saved))),
-        })
+        };
+        mask.results(&record.event, &mut view);
+        Ok(view)
     }
 }

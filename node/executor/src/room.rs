@@ -35,6 +35,7 @@ mod senders;
 mod signals;
 mod taping;
 mod tick_pace;
+mod visitors;
 mod watch;
 
 use std::collections::{BTreeMap, VecDeque};

@@ -253,6 +253,10 @@ impl Callbacks for ExecutorHost {
         self.parts.directory.match_gone(match_id);
     }
 
+    fn log_for(&self, match_id: MatchId, visitor: Option<PlayerId>) {
+        self.parts.logs.set_visitor(match_id, visitor);
+    }
+
     fn keep_recording(&self, match_id: MatchId, taken: MatchCapture) {
         if self.kept.try_send((match_id, taken)).is_err() {
             tracing::warn!(target = %match_id, "the recording of a failed match is not kept: too many wait");

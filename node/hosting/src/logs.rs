@@ -12,12 +12,12 @@ use parking_lot::Mutex;
 use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::peers::Peers;
-use rookery_protocol::MatchId;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::insight::LogLine;
 use rookery_protocol::peer::{MatchFailure, PeerAnswer, PeerRequest};
+use rookery_protocol::{MatchId, PlayerId};
 use rookery_runtime::matches::machine::LogLevel;
-use rookery_store::{Store, StoreError};
+use rookery_store::{LogRow, Store, StoreError};
 
 use crate::modules::unavailable;
 
@@ -40,12 +40,26 @@ struct Waiting {
     by_match: BTreeMap<MatchId, Lines>,
     bytes: usize,
     last_us: u64,
+    /// The visitors for whom matches are logging at this moment.
+    visitors: BTreeMap<MatchId, PlayerId>,
 }
 
 #[derive(Debug, Default)]
 struct Lines {
-    lines: VecDeque<LogLine>,
+    /// Each with its visitor.
+    lines: VecDeque<(LogLine, Option<PlayerId>)>,
     bytes: usize,
+}
+
+impl Lines {
+    /// A row for each visitor, and one for all other lines.
+    fn rows(&self, match_id: MatchId) -> Vec<LogRow> {
+        let mut rows: BTreeMap<_, Vec<LogLine>> = BTreeMap::new();
+        for (line, visitor) in &self.lines {
+            rows.entry(*visitor).or_default().push(line.clone());
+        }
+        Vec::from_iter(rows.into_iter().map(|(visitor, lines)| (match_id, visitor, lines)))
+    }
 }
 
 impl Waiting {
@@ -55,12 +69,12 @@ impl Waiting {
         let own = self.by_match.entry(match_id).or_default();
         // An SDK logs what was thrown before it traps, and the failure says it again.
         if let Some(failure) = &line.failure
-            && let Some(words) = own.lines.pop_back_if(|last| is_cause(last, failure))
+            && let Some((words, _)) = own.lines.pop_back_if(|(last, _)| is_cause(last, failure))
         {
             (own.bytes, self.bytes) = (own.bytes - words.bytes(), self.bytes - words.bytes());
         }
         (own.bytes, self.bytes) = (own.bytes + line.bytes(), self.bytes + line.bytes());
-        own.lines.push_back(line);
+        own.lines.push_back((line, self.visitors.get(&match_id).copied()));
         self.drop_oldest(match_id, |_, own, all| own > bytes_max || all > WAITING_BYTES_MAX);
     }
 
@@ -69,7 +83,10 @@ impl Waiting {
         let Some(own) = self.by_match.get_mut(&match_id) else {
             return;
         };
-        while let Some(line) = own.lines.pop_front_if(|line| is_dropped(line, own.bytes, self.bytes)) {
+        while let Some((line, _)) = own
+            .lines
+            .pop_front_if(|(line, _)| is_dropped(line, own.bytes, self.bytes))
+        {
             (own.bytes, self.bytes) = (own.bytes - line.bytes(), self.bytes - line.bytes());
         }
         if own.lines.is_empty() {
@@ -79,24 +96,25 @@ impl Waiting {
 
     fn of(&self, match_id: MatchId, after_us: u64) -> Vec<LogLine> {
         let lines = self.by_match.get(&match_id).into_iter().flat_map(|own| &own.lines);
+        let lines = lines.map(|(line, _)| line);
         lines.filter(|line| line.at_us > after_us).cloned().collect()
     }
 
     /// The lines of some matches that have one from before this time, or have failed for good.
-    fn due(&self, before_us: u64) -> Vec<(MatchId, Vec<LogLine>)> {
-        let is_due = |lines: &VecDeque<LogLine>| {
-            let failure = lines.back().and_then(|line| line.failure.as_ref());
-            lines.front().is_some_and(|line| line.at_us <= before_us) || failure.is_some_and(|failure| !failure.undone)
+    fn due(&self, before_us: u64) -> Vec<LogRow> {
+        let is_due = |Lines { lines, .. }: &Lines| {
+            let failure = lines.back().and_then(|(line, _)| line.failure.as_ref());
+            lines.front().is_some_and(|(line, _)| line.at_us <= before_us)
+                || failure.is_some_and(|failure| !failure.undone)
         };
         let mut bytes = 0;
-        let due = self.by_match.iter().filter(|(_, own)| is_due(&own.lines));
+        let due = self.by_match.iter().filter(|(_, own)| is_due(own));
         let some = due.take_while(|(_, own)| {
             let before = bytes;
             bytes += own.bytes;
             before < WRITTEN_BYTES_MAX
         });
-        some.map(|(id, own)| (*id, own.lines.iter().cloned().collect()))
-            .collect()
+        some.flat_map(|(id, own)| own.rows(*id)).collect()
     }
 }
 
@@ -127,6 +145,15 @@ impl Logs {
             }
         });
         logs
+    }
+
+    /// Makes a match's next lines those of a spectator or a refused player, or nobody's again.
+    pub(crate) fn set_visitor(&self, match_id: MatchId, visitor: Option<PlayerId>) {
+        let visitors = &mut self.waiting.lock().visitors;
+        match visitor {
+            Some(visitor) => visitors.insert(match_id, visitor),
+            None => visitors.remove(&match_id),
+        };
     }
 
     /// A match has logged a line.
@@ -167,9 +194,14 @@ impl Logs {
 
     /// Writes the lines of a match that is over. If the store does not take them they wait as others do.
     pub async fn write_of(&self, match_id: MatchId) {
-        let lines = self.waiting(match_id, 0);
-        if !lines.is_empty() {
-            let _ = self.write(vec![(match_id, lines)]).await;
+        let rows = self
+            .waiting
+            .lock()
+            .by_match
+            .get(&match_id)
+            .map(|own| own.rows(match_id));
+        if let Some(rows) = rows {
+            let _ = self.write(rows).await;
         }
     }
 
@@ -188,14 +220,14 @@ impl Logs {
         }
     }
 
-    async fn write(&self, logs: Vec<(MatchId, Vec<LogLine>)>) -> Result<(), StoreError> {
-        let written = self.context.store().append_logs(&logs, self.bytes_max()).await;
+    async fn write(&self, logs: Vec<LogRow>) -> Result<(), StoreError> {
+        let written = self.context.store().append_log_rows(&logs, self.bytes_max()).await;
         written.inspect_err(|error| {
             let error = error as &dyn std::error::Error;
             tracing::debug!(error, "the logs of matches are not written yet");
         })?;
         let mut waiting = self.waiting.lock();
-        for (match_id, lines) in logs {
+        for (match_id, _, lines) in logs {
             let last_us = lines.last().map_or(0, |line| line.at_us);
             waiting.drop_oldest(match_id, |line, _, _| line.at_us <= last_us);
         }

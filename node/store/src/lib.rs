@@ -95,6 +95,7 @@ pub use self::jobs::{
 pub use self::leases::row::LeaseRow;
 pub use self::ledger::LedgerLine;
 pub use self::links::{HeldCredential, Linking, Unlink, Unlinking, provider_key, split_provider_key};
+pub use self::logs::LogRow;
 pub use self::losses::{Loss, Sight};
 pub use self::matches::{
     Cas, Configuration, CreateMatchError, Created, Durability, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus,

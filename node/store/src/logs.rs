@@ -1,27 +1,31 @@
 //! The logs of matches. They are kept for as long as the row of their match, the newest lines of each.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_boxed::boxed;
-use rookery_protocol::MatchId;
 use rookery_protocol::peer::MatchFailure;
 use rookery_protocol::peer::insight::LogLine;
+use rookery_protocol::{MatchId, PlayerId};
 use serde_json::json;
 
 use super::sql::{Arg, Sql, args};
+use super::tombstones::Excluded;
 use super::{Store, StoreError};
+
+/// Lines of a match, and the spectator or refused player whose calls have logged them. That player's erasure deletes them.
+pub type LogRow = (MatchId, Option<PlayerId>, Vec<LogLine>);
 
 /// The most rows of one match. Their sizes are added up for each new one.
 const ROWS_MAX: u64 = 500;
 
-/// Each row `[match, last_us, bytes, lines, failure]`. Matches whose row is deleted already are skipped.
+/// Each row `[match, last_us, bytes, lines, failure, visitor]`. Matches whose row is deleted already are skipped.
 const APPEND: Sql = Sql {
-    sqlite: "insert into match_logs (match_id, last_us, bytes, lines, failure)
-             select m.id, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4
+    sqlite: "insert into match_logs (match_id, last_us, bytes, lines, failure, visitor)
+             select m.id, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, r.value ->> 5
              from jsonb_each($1) as r join matches m on m.id = r.value ->> 0 where true
              on conflict do nothing",
-    postgres: "insert into match_logs (match_id, last_us, bytes, lines, failure)
-               select m.id, (r.v ->> 1)::bigint, (r.v ->> 2)::bigint, r.v ->> 3, r.v ->> 4
+    postgres: "insert into match_logs (match_id, last_us, bytes, lines, failure, visitor)
+               select m.id, (r.v ->> 1)::bigint, (r.v ->> 2)::bigint, r.v ->> 3, r.v ->> 4, r.v ->> 5
                from jsonb_array_elements($1::jsonb) as r (v) join matches m on m.id = r.v ->> 0
                order by m.id
                on conflict do nothing",
@@ -62,18 +66,37 @@ const READ: Sql = Sql::both("select lines from match_logs where match_id = $1 an
 #[boxed]
 impl Store {
     /// Adds lines to the logs of these matches. Older ones go as soon as `bytes_max` of newer ones are there.
-    #[near]
     pub async fn append_logs(&self, logs: &[(MatchId, Vec<LogLine>)], bytes_max: u64) -> Result<(), StoreError> {
-        let row = |(id, lines): &(MatchId, Vec<LogLine>)| {
+        let rows: Vec<LogRow> = logs.iter().map(|(id, lines)| (*id, None, lines.clone())).collect();
+        self.append_log_rows(&rows, bytes_max).await
+    }
+
+    /// As [`Store::append_logs`], for lines that may be a visitor's.
+    #[near]
+    pub async fn append_log_rows(&self, logs: &[LogRow], bytes_max: u64) -> Result<(), StoreError> {
+        let row = |(id, visitor, lines): &LogRow| {
             let failure = lines.iter().rev().find_map(|line| line.failure.as_deref());
             let failure = failure.map(|failure| json!(failure).to_string());
             let bytes: usize = lines.iter().map(LogLine::bytes).sum();
-            Some((*id, lines.last()?.at_us, bytes, json!(lines).to_string(), failure))
+            Some((
+                *id,
+                lines.last()?.at_us,
+                bytes,
+                json!(lines).to_string(),
+                failure,
+                *visitor,
+            ))
         };
-        let rows = Arg::list(logs.iter().filter_map(row));
-        let ids = Arg::list(logs.iter().map(|(id, _)| id));
+        let ids = Arg::list(BTreeSet::from_iter(logs.iter().map(|(id, ..)| id)));
+        let visitors = Vec::from_iter(
+            logs.iter()
+                .filter_map(|(_, visitor, _)| visitor.map(|id| id.to_string())),
+        );
+        let mut rows: Vec<_> = logs.iter().filter_map(row).collect();
         self.write("append_logs", async |transaction| {
-            transaction.rows(&APPEND, vec![rows]).await?;
+            let erased = Excluded::erased(transaction, visitors).await?;
+            rows.retain(|(.., visitor)| visitor.is_none_or(|visitor| !erased.has_player(visitor)));
+            transaction.rows(&APPEND, vec![Arg::list(rows)]).await?;
             let args = [vec![ids], args![bytes_max, ROWS_MAX]].concat();
             transaction.rows(&TRIM, args).await.map(|_| ())
         })
@@ -88,6 +111,7 @@ impl Store {
             lines.extend(serde_json::from_str::<Vec<LogLine>>(&row.get::<String>("lines")?).unwrap_or_default());
         }
         lines.retain(|line| line.at_us > after_us);
+        lines.sort_by_key(|line| line.at_us);
         Ok(lines)
     }
 

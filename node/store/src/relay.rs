@@ -93,7 +93,7 @@ macro_rules! served {
 }
 
 served! {
-    add_boards_served add_operator_served append_line_served append_logs_served append_recordings_served apply_effects_served
+    add_boards_served add_operator_served append_line_served append_log_rows_served append_recordings_served apply_effects_served
     are_apart_served ban_of_served barred_among_served begin_erasure_served board_scores_served claim_account_served
     claim_backfill_served claim_tickets_served clear_board_served clear_quick_key_served counter_values_served create_match_served
     create_party_served declare_schedules_served delete_job_served delete_jobs_served delete_provider_token_served

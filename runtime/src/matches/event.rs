@@ -145,6 +145,17 @@ impl Event {
         }
     }
 
+    /// The player whom the guest's `join` is asked about, with their name and role.
+    pub fn joiner(&self) -> Option<(PlayerId, &str, Role)> {
+        match self {
+            Event::Join { occupant, .. } => Some((occupant.player, &occupant.name, occupant.role)),
+            Event::Arrive { traveller, .. } | Event::Return { traveller } => {
+                Some((traveller.player, &traveller.name, traveller.role))
+            }
+            _ => None,
+        }
+    }
+
     /// The bytes that the guest gets with it, where they may be many.
     pub(crate) fn input_bytes(&self) -> usize {
         match self {

@@ -64,6 +64,8 @@ pub trait Callbacks: Send + Sync + 'static {
         commits: Vec<EffectOf>,
     );
     fn log(&self, match_id: MatchId, module: &str, level: LogLevel, line: String);
+    /// The match's next lines and failed calls are those of this spectator or refused player, or nobody's again.
+    fn log_for(&self, _match_id: MatchId, _visitor: Option<PlayerId>) {}
     /// The match is live on this node, under this tenure.
     fn match_here(&self, match_id: MatchId, tenure: Tenure, name: Option<&str>);
     /// The match is not live on this node any more.

@@ -489,6 +489,7 @@ impl Worker {
                 RoomEffect::Reserved(_) if owned.is_paused(|| self.fence.holds()) => {}
                 RoomEffect::Reserved(reply) => drop(reply.send(Ok(()))),
                 RoomEffect::Log { level, line } => self.callbacks.log(match_id, owned.room.module(), level, line),
+                RoomEffect::LogFor(visitor) => self.callbacks.log_for(match_id, visitor),
                 RoomEffect::Keep(taken) => self.callbacks.keep_recording(match_id, *taken),
                 RoomEffect::RollBack => self.callbacks.roll_back(match_id),
                 RoomEffect::Failure(failure) => self.callbacks.call_failed(match_id, owned.room.module(), &failure),

@@ -83,6 +83,7 @@ impl Room {
         if let Some((player, Role::Player)) = came.filter(|_| record.outcome == Outcome::Applied) {
             out.push(RoomEffect::Seated { player });
         }
+        let first_line = out.len();
         for (level, line) in self.applied.log.drain(..) {
             let Some(dropped) = self.log_limiter.allow(now_ms, level) else {
                 self.counts.log_dropped += 1;
@@ -120,6 +121,7 @@ impl Room {
             }
             self.note_failure(now_ms, out);
         }
+        self.mark_visitors_lines(first_line, out);
         let ending = self.applied.ended.take();
         let match_end = match (&self.applied.given_up, ending.clone()) {
             (Some(given_up), _) => Some(MatchEnd::Failed {

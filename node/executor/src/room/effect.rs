@@ -44,6 +44,8 @@ pub enum RoomEffect {
     Reserved(oneshot::Sender<Result<(), Refusal>>),
     /// A log line, for the author of the module.
     Log { level: LogLevel, line: String },
+    /// The following log lines and failures are this visitor's, or nobody's again.
+    LogFor(Option<PlayerId>),
     /// A call of the match logic was cut off.
     Failure(Box<MatchFailure>),
     /// The match failed for good. This is its recording.

@@ -5,6 +5,7 @@
 
 #![deny(clippy::disallowed_methods)]
 
+mod appearance;
 mod file;
 
 use std::sync::Arc;
@@ -15,6 +16,7 @@ use rookery_runtime::matches::journal::{Journal, Recorded, Records};
 use rookery_runtime::matches::part::{HostPart, StartRecord};
 use rookery_runtime::matches::recording::{Recording, UnplayableError};
 
+pub use self::appearance::Appearance;
 pub use self::file::{FileError, RecordingFile};
 
 /// Records that were written together, with a base if they begin a chapter.
@@ -28,6 +30,7 @@ pub struct Piece {
     after: u64,
     last: u64,
     failed: Vec<u64>,
+    appearances: Vec<Appearance>,
 }
 
 impl Piece {
@@ -41,7 +44,9 @@ impl Piece {
         let records = Records::read(sections.journal.clone()).map_err(UnplayableError::Journal)?;
         let (after, _) = records.after();
         let (mut last, mut failed) = (after, Vec::new());
+        let mut appearances: Vec<_> = base.iter().flat_map(Appearance::in_base).collect();
         for recorded in records.clone().flatten() {
+            appearances.extend(Appearance::in_record(&recorded));
             last = recorded.no;
             failed.extend(matches!(recorded.outcome, Outcome::Trapped(_)).then_some(last));
         }
@@ -53,6 +58,7 @@ impl Piece {
             after,
             last,
             failed,
+            appearances,
         }))
     }
 
@@ -209,6 +215,14 @@ impl WholeRecording {
         self.chapters.iter().flat_map(|chapter| {
             let failed = chapter.pieces.iter().flat_map(|piece| &piece.failed);
             failed.copied().filter(|event| *event <= chapter.last)
+        })
+    }
+
+    /// The players whom it names. One may appear many times.
+    pub fn appearances(&self) -> impl Iterator<Item = &Appearance> {
+        self.chapters.iter().flat_map(|chapter| {
+            let all = chapter.pieces.iter().flat_map(|piece| &piece.appearances);
+            all.filter(|appearance| appearance.event <= chapter.last)
         })
     }
 

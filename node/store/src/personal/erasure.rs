@@ -3,6 +3,7 @@
 //! The walk keeps no state: it may be cut off at any point, and repeated by any number of nodes at once. The tombstone says when it is
 //! due. It is made twice, the second time for what nodes of earlier versions, which know no tombstones, have written meanwhile.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use rookery_boxed::boxed;
@@ -62,6 +63,8 @@ const BURY: Sql = Sql::both(
 
 const ERASED_AT: Sql = Sql::both("select erased_at from erased_players where player = $1");
 
+const ERASED_AMONG: Sql = in_list!("select player from erased_players where player");
+
 const DONE: Sql = Sql::both(
     "update erased_players set done_at = (select now_ms from clock), due_at = (select now_ms from clock) + 60000
      where player = $1 and done_at is null returning cause, erased_at",
@@ -105,6 +108,14 @@ impl Store {
     pub async fn erased_at(&self, player: PlayerId) -> Result<Option<u64>, StoreError> {
         let rows = self.read("read_player", &ERASED_AT, args![player.to_string()]).await?;
         rows.first().map(|row| row.unsigned("erased_at")).transpose()
+    }
+
+    /// Those of these players who are erased.
+    pub async fn erased_among(&self, players: BTreeSet<PlayerId>) -> Result<BTreeSet<PlayerId>, StoreError> {
+        let rows = self
+            .read("read_player", &ERASED_AMONG, vec![Arg::list(players)])
+            .await?;
+        rows.iter().map(|row| row.parse("player")).collect()
     }
 
     /// Some players whose erasure is to be continued now.
