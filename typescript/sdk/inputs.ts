@@ -3,12 +3,15 @@
 
 import { fitOf, lengthOf, listed, rangeOf } from "./fitting.ts";
 import { type Host, LEVELS } from "./host.ts";
-import type { Row, Type } from "./schema.ts";
+import type { Parts, Row, Type } from "./schema.ts";
 
 /** The limits of a field without `max()`. */
 const TEXT_MAX = 4_096;
 const ITEMS_MAX = 1_024;
 const KEY_MAX = 256;
+
+/** How far a number may miss a bound of 1: two steps of a 32-bit float, in which many clients compute. */
+const ROUNDING = 2 ** -22;
 
 const TEXT_SHOWN_MAX = 40;
 
@@ -92,7 +95,11 @@ export class Inputs {
     if (kind === "map") return this.#mapOf(type, place);
     if (item || kind === "bytes") return this.#listOf(type, place);
     const [fits, wanted] = fitOf(type.parts, TEXT_MAX);
-    return (value) => (fits(value) ? value : this.#misfit(place, value, wanted));
+    return (value) => {
+      if (fits(value)) return value;
+      const bound = boundNear(type.parts, value);
+      return fits(bound) ? bound : this.#misfit(place, value, wanted);
+    };
   }
 
   #taggedOf(variants: [string, Type][], place: string): Check {
@@ -161,6 +168,13 @@ export class Inputs {
       return copy;
     };
   }
+}
+
+/** The `min` or `max` that a number misses only by rounding. */
+function boundNear({ kind, min, max }: Parts, value: unknown): number | undefined {
+  if (kind === "int" || typeof value !== "number") return undefined;
+  const bound = min !== undefined && value < min ? min : max;
+  return bound !== undefined && Math.abs(value - bound) <= ROUNDING * Math.max(1, Math.abs(bound)) ? bound : undefined;
 }
 
 function plainOf([tag, { parts }]: [string, Type]): PlainType {

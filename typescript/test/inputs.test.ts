@@ -46,6 +46,21 @@ test("an input that fits arrives unrounded, with defaults, and without unknown f
   assertEqual([host.misfits, host.node.lines], [[], []]);
 });
 
+test("a number that misses a bound only by rounding arrives as that bound", () => {
+  const cases: [type: Schema<number>, sent: number, got?: number][] = [
+    [t.float().min(-1).max(1), 1.0000000000000002, 1],
+    [t.float().min(-1).max(1), -1.0000001192092896, -1],
+    [t.double().min(0), 0.3 - 0.1 - 0.2, 0],
+    [t.double().max(Math.PI), Math.fround(Math.PI), Math.PI],
+    [t.float().max(1), 1.000001],
+    [t.int().max(100_000_000), 100_000_001],
+  ];
+  for (const [x, sent, got] of cases) {
+    const { send } = playing(t.tagged({ go: t.struct({ x }) }));
+    assertEqual(send({ type: "go", x: sent }), got === undefined ? [] : [{ type: "go", x: got }]);
+  }
+});
+
 test("a misfit is dropped, and the mock says why", () => {
   const { host, send } = playing(Inputs);
   const tags = '"steer", "play", "say", "build", "pass"';
