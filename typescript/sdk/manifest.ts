@@ -19,6 +19,7 @@ const DEFAULTS: Required<Manifest> = {
   stateCpuMs: 0,
   backend: false,
   accepts: "any",
+  failingPlayers: "slow",
   pace: false,
   extra: {},
 };
@@ -28,6 +29,7 @@ const CHOICES: Record<string, unknown[]> = {
   codec: ["json", "binary"],
   durability: ["memory", "replicated", "stored"],
   accepts: ["any", "namespace"],
+  failingPlayers: ["slow", "remove"],
 };
 
 export function manifestOf(logic: MatchClass): Required<Manifest> {
@@ -76,11 +78,13 @@ function refusePrivateFields(kind: unknown): void {
 }
 
 /** The values as engine/exports.c reads them: in the order of `DEFAULTS`, then the number of extras, then these. */
-export function manifestRow({ extra: own, cpuMs, stateCpuMs, backend: _, accepts, pace, ...manifest }: Required<Manifest>): unknown[] {
+export function manifestRow(whole: Required<Manifest>): unknown[] {
+  const { extra: own, cpuMs, stateCpuMs, backend: _, accepts, failingPlayers, pace, ...manifest } = whole;
   const budgets = { ...(cpuMs > 0 && { "cpu-ms": cpuMs }), ...(stateCpuMs > 0 && { "state-cpu-ms": stateCpuMs }) };
   const { hz = manifest.tickHz, except = [] } = typeof pace === "object" ? { ...pace } : {};
   const paced = pace !== false && { "paced-hz": hz, "paced-except": JSON.stringify(except) };
-  const extra = { ...own, ...budgets, ...paced, ...(accepts !== "any" && { accepts }) };
+  const failing = failingPlayers !== "slow" && { "failing-players": failingPlayers };
+  const extra = { ...own, ...budgets, ...paced, ...failing, ...(accepts !== "any" && { accepts }) };
   const values = Object.entries(manifest).map(([key, value]) => CHOICES[key]?.indexOf(value) ?? value);
   return [...values, Object.keys(extra).length, ...Object.entries(extra).flat().map(String)].map((value) =>
     typeof value === "string" ? value.toWellFormed() : value,

@@ -81,6 +81,11 @@ export interface Manifest {
    * Default: any.
    */
   accepts?: "any" | "namespace";
+  /**
+   * What happens to a player on whose inputs the match keeps throwing: they are slowed down, or kicked with the reason `failing_inputs`.
+   * Default: slow.
+   */
+  failingPlayers?: "slow" | "remove";
   extra?: Record<string, string>;
 }
 

@@ -104,7 +104,7 @@ export class Runner {
     try {
       input = this.codec.decode(data);
     } catch {
-      // Nested too deeply. As a failed call, a player could end the match with fifty of them.
+      // Nested too deeply. That is no fault of the match logic, so no call fails.
       this.inputs?.unread(seat);
       return;
     }

@@ -137,6 +137,11 @@ impl Manifest {
         }
     }
 
+    /// Removes a player on whose inputs the match logic keeps failing, with the reason `failing_inputs`. Without it they are only slowed down.
+    pub fn remove_failing_players(self) -> Self {
+        self.extra("failing-players", "remove")
+    }
+
     /// Applies each seat's inputs evenly, `hz` a second, which is a multiple of the tick rate. They wait in a buffer and reach `message`
     /// just before a tick, so the others see the seat's row move smoothly, and nobody is faster for sending more. JSON inputs whose `type`
     /// is in `except` take no step.

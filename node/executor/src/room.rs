@@ -6,7 +6,8 @@
 //! seat last may act for it; nothing is sent before the match's row says `running`; every wait has a wake-up.
 //!
 //! Here are the parts of a room and its requests. The files of `room/` have its other methods: `apply` (one event and
-//! its results), `schedule` (what is due when), `gateways` (messages of gateways), `inputs` and `pacing`, `mail` (messages of other matches),
+//! its results), `schedule` (what is due when), `gateways` (messages of gateways), `inputs` and `pacing`,
+//! `blame` (who pays for a failed call), `mail` (messages of other matches),
 //! `saving` and `resume` (saved states and images), `copy` (what a backup gets, and makes a room of), `repeats` (which effects the store
 //! may forget), `signals` (an operator's, and the last call), `retries` (timers whose call failed), `watch` (the time after an upgrade),
 //! `admission` (who gets a new seat).
@@ -16,9 +17,11 @@
 mod admission;
 mod apply;
 mod backfill;
+mod blame;
 mod config;
 mod copy;
 mod effect;
+mod failed_inputs;
 mod gateways;
 mod inputs;
 mod last_commits;
@@ -45,11 +48,14 @@ use std::time::Duration;
 use rookery_protocol::client::{LeaveReason, ListedMatch};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{DownFrame, MatchHead, MatchView};
-use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
+use rookery_protocol::{MatchId, NodeLife, PlayerId};
 
+use self::blame::Blame;
 pub use self::config::{BackupRule, Kin, Resumption, RoomConfig};
 pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
 pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedImage, SavedState};
+use self::failed_inputs::FailedInputs;
+pub use self::failed_inputs::{INPUT_DROPPED, INPUT_SLOWED};
 pub(crate) use self::last_commits::is_commit;
 pub use self::mail::Absence;
 use self::mail::Mailbox;
@@ -64,7 +70,7 @@ use super::log_limit::LogLimiter;
 use super::save_schedule::SaveSchedule;
 use super::stream::Stream;
 use rookery_runtime::matches::effect::{Effect, EffectId};
-use rookery_runtime::matches::event::{EndReason, Entry, Event, Topic, TrapKind};
+use rookery_runtime::matches::event::{EndReason, Entry, Event, Topic};
 use rookery_runtime::matches::incident::Incidents;
 use rookery_runtime::matches::machine::{Applied, IncludeRing, LogLevel, Match};
 use rookery_runtime::matches::part::StartRecord;
@@ -107,6 +113,9 @@ pub struct Counts {
     pub log_dropped: u64,
     /// Mail and transfers from senders that the manifest does not accept.
     pub mail_refused: u64,
+    /// Pauses and removals of players whose calls keep failing.
+    pub players_slowed: u64,
+    pub players_removed: u64,
     /// Paced inputs that were applied, how long they had waited in all, and steps for which one came too late.
     pub paced: u64,
     pub paced_wait_ms: u64,
@@ -160,9 +169,8 @@ pub struct Room {
     /// No event is applied before this time.
     throttled_until_ms: u64,
     incidents: Incidents,
-    /// The latest numbered inputs on which the match logic failed. They are resent to gateways that may have missed the
-    /// failure.
-    failed_inputs: VecDeque<FailedInput>,
+    failed_inputs: FailedInputs,
+    blame: Blame,
     /// Something has changed that a backup must know, and that follows from no event.
     is_changed: bool,
     /// See [`Room::is_tape_due`].
@@ -179,14 +187,6 @@ pub struct Room {
     has_copy_before_0_3: bool,
     /// The same for a node of 0.3.0 or earlier.
     has_copy_before_0_4: bool,
-}
-
-/// A numbered input on which the match logic failed.
-#[derive(Debug, Clone, Copy)]
-struct FailedInput {
-    seat: Seat,
-    n: u64,
-    kind: TrapKind,
 }
 
 impl Room {
@@ -230,7 +230,8 @@ impl Room {
             log_limiter: LogLimiter::default(),
             throttled_until_ms: 0,
             incidents: Incidents::default(),
-            failed_inputs: VecDeque::new(),
+            failed_inputs: FailedInputs::default(),
+            blame: Blame::default(),
             is_changed: false,
             is_tape_due: false,
             keeps_outputs_until_ms: 0,

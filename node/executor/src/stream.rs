@@ -369,6 +369,14 @@ impl Stream {
         }
     }
 
+    /// Adds all known failures of a seat, oldest first, unless the next frame has them: a gateway resends many inputs at once.
+    pub fn repeat_failures(&mut self, items: impl Iterator<Item = Item>) {
+        let mut items = items.peekable();
+        if !self.stalled && items.peek().is_some_and(|oldest| !self.before_acks.contains(oldest)) {
+            self.before_acks.extend(items);
+        }
+    }
+
     /// Adds the end of the match, as if it were an output with this `seq`, so that a gateway that misses it asks for it
     /// again.
     pub fn finish(&mut self, over: Over, seq: u64) {

@@ -38,7 +38,7 @@ use rookery_protocol::{MatchId, NodeLife, NodeName, Seat};
 use self::confirmation::Confirmation;
 use self::input_queue::Pace;
 pub use self::inputs::ClientInput;
-use self::refusals::unavailable;
+use self::refusals::outcome_unknown;
 use self::requests::{Detaching, Pending};
 pub use self::requests::{JoinOptions, SeatRequest};
 use self::seats::LocalSeat;
@@ -249,7 +249,7 @@ impl<L: Listener> MatchLink<L> {
             local.unnumbered.retain(|input| {
                 let is_in_time = now_ms < input.until_ms;
                 if !is_in_time {
-                    session.refuse(Some(input.id), unavailable());
+                    session.refuse(Some(input.id), outcome_unknown());
                 }
                 is_in_time
             });

@@ -4,6 +4,7 @@
 //!
 //! Each seed is one run. A failing run prints its seed, and `ROOKERY_SEED=n` runs only that one.
 
+mod answers;
 mod ending;
 mod failover;
 mod returning;

@@ -189,6 +189,12 @@ pub struct Amendment {
     /// Mail that the match does not accept. Nodes of 0.2.0 ignore it, which changes neither their outputs nor their hash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<Stamp>,
+    /// The last failed call was a player's fault, and does not count towards the end of the match. Nodes of 0.3.0 would count it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub excuses_failure: bool,
+    /// The seat and number of an input that is used up without a call. Nodes of 0.3.0 would still wait for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub skipped_input: Option<(Seat, u64)>,
 }
 
 /// The topics of `signal`, with the fields of their JSON.

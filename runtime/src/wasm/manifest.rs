@@ -87,6 +87,12 @@ impl Manifest {
         accepts.is_none_or(|(_, value)| value.trim().eq_ignore_ascii_case("any"))
     }
 
+    /// Whether a player whose inputs keep failing is removed, and not only slowed down.
+    pub fn removes_failing_players(&self) -> bool {
+        let asked = self.extra.iter().rfind(|(key, _)| key == "failing-players");
+        asked.is_some_and(|(_, value)| value.trim().eq_ignore_ascii_case("remove"))
+    }
+
     /// The pace of its inputs; none if they are applied as they come.
     pub fn pace(&self) -> Option<StepRule> {
         StepRule::of_manifest(&self.extra, self.tick_hz).ok().flatten()

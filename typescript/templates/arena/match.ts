@@ -25,6 +25,7 @@ export default class Arena implements Match<Types> {
     maxPlayers: 64,
     durability: "replicated",
     accepts: "namespace",
+    failingPlayers: "remove",
   };
   static schema = State;
   static inputs = Inputs;

@@ -32,6 +32,7 @@ export default class Football implements Match<Types> {
     maxPlayers: 8,
     durability: "replicated",
     accepts: "namespace",
+    failingPlayers: "remove",
   };
   static schema = State;
   static inputs = Inputs;

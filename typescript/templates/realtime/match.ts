@@ -18,6 +18,7 @@ export default class Race implements Match<Types> {
     maxPlayers: 8,
     durability: "replicated",
     accepts: "namespace",
+    failingPlayers: "remove",
   };
   static schema = State;
   static inputs = Inputs;

@@ -59,6 +59,7 @@ impl Match for Game {
         Manifest::binary(env!("CARGO_PKG_NAME"))
             .version(env!("CARGO_PKG_VERSION"))
             .accepts(Accepts::Namespace)
+            .remove_failing_players()
             .players(1..=16)
             .spectators(100)
             .tick_hz(20)

@@ -7,19 +7,15 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use rookery_protocol::Seat;
 use rookery_protocol::client::Role;
+use rookery_protocol::{PlayerId, Seat};
 
-use super::{FailedInput, MatchEnd, Phase, Room, RoomEffect, SavedState, missed};
+use super::{MatchEnd, Phase, Room, RoomEffect, SavedState, missed};
 use crate::log_limit;
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::{EndReason, Event, Outcome};
 use rookery_runtime::matches::machine::{Applied, Ending, GivenUp, IncludeRing, LogLevel};
 use rookery_runtime::wasm::Limits;
-
-/// How many failed inputs are remembered for gateways that missed a frame. A gateway that is further behind is told
-/// that its input was applied.
-pub(super) const FAILED_INPUTS_MAX: usize = 64;
 
 /// A call that was cut off is free up to this much processor time. Undoing it takes less for a match of ordinary size.
 /// For one that cost more, the thread decides where and when the match goes on.
@@ -29,14 +25,30 @@ const COST_FREE: Duration = Duration::from_millis(4);
 /// be without a node for much longer. The mail is repeated after this time too, but no backup would take it over.
 pub(super) const MAIL_BEFORE_END_MS: u64 = 60_000;
 
+/// A seat that an event has freed.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct FreedSeat {
+    seat: Seat,
+    player: Option<PlayerId>,
+    last_n: u64,
+}
+
 impl Room {
     /// Applies one event, and handles its results.
     pub(super) fn apply(&mut self, now_ms: u64, event: Event, out: &mut Vec<RoomEffect>) {
         self.settle_rows(now_ms, &event, out);
         let (left, returned) = match &event {
             Event::Leave { seat, .. } => {
-                let last_n = self.game.part().seat(*seat).map_or(0, |seated| seated.last_n);
-                (Some((*seat, last_n)), None)
+                let seated = self.game.part().seat(*seat);
+                let (player, last_n) = seated.map_or((None, 0), |seated| (seated.player, seated.last_n));
+                (
+                    Some(FreedSeat {
+                        seat: *seat,
+                        player,
+                        last_n,
+                    }),
+                    None,
+                )
             }
             Event::Return { traveller } => (None, Some(traveller.player)),
             Event::Addressed { .. } => {
@@ -52,11 +64,13 @@ impl Room {
         }
     }
 
-    /// Handles the results of an event. `left` is the seat that the event freed, with its last input.
-    pub(super) fn handle_results(&mut self, now_ms: u64, left: Option<(Seat, u64)>, out: &mut Vec<RoomEffect>) {
+    /// Handles the results of an event.
+    pub(super) fn handle_results(&mut self, now_ms: u64, left: Option<FreedSeat>, out: &mut Vec<RoomEffect>) {
         self.counts.events += 1;
         self.counts.cpu += self.applied.cpu;
         self.watch_event(now_ms, out);
+        let is_excused = self.assign_blame(now_ms, left.and_then(|left| left.player), out);
+        self.failed_inputs.note(&self.applied.record, self.game.part());
         let (outputs, step) = (&self.applied.outputs, self.applied.step.as_ref());
         let (before, after) = outputs.split_at(step.map_or(0, |step| step.place));
         for stream in &mut self.streams {
@@ -65,7 +79,7 @@ impl Room {
             step.into_iter().for_each(|step| stream.collect_step(step));
             after.iter().for_each(|output| missed::collect(stream, part, output));
         }
-        if let Some((seat, last_n)) = left {
+        if let Some(FreedSeat { seat, last_n, .. }) = left {
             let seq = self.game.part().last_seq();
             self.streams
                 .iter_mut()
@@ -147,6 +161,9 @@ impl Room {
             self.finish(now_ms, match_end, out);
         }
         self.prepare_retry(now_ms, out);
+        if is_excused {
+            self.excuse_failure(now_ms, out);
+        }
         self.note_emptiness(now_ms);
         if self.mail.is_due {
             self.send_mail(now_ms, false, out);
@@ -173,16 +190,6 @@ impl Room {
                     .allow(now_ms, level)
                     .map(|_| RoomEffect::Log { level, line }),
             );
-        }
-        if let (Some((seat, n @ 1..)), Some(failure)) = (self.applied.record.event.input(), &self.applied.failure) {
-            if self.failed_inputs.len() == FAILED_INPUTS_MAX {
-                self.failed_inputs.pop_front();
-            }
-            self.failed_inputs.push_back(FailedInput {
-                seat,
-                n,
-                kind: failure.kind,
-            });
         }
     }
 

@@ -6,7 +6,7 @@
 
 #![deny(clippy::disallowed_methods)]
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -14,17 +14,16 @@ use rookery_protocol::client::Role;
 use rookery_protocol::peer::Over;
 use rookery_protocol::peer::replication::{Changes, FORMAT_PACKED, RoomState, Snapshot};
 use rookery_protocol::{Digest, NodeLife};
-use rookery_runtime::matches::event::Outcome;
 use rookery_runtime::matches::history::History;
 use rookery_runtime::matches::journal::{JournalError, Records};
 use rookery_runtime::matches::machine::{Applied, Diverged, Divergence, Failure, Match};
 use rookery_runtime::matches::part::{DecodeError, HostPart, StartRecord};
 use rookery_runtime::wasm::{Image, ImageError, Module};
 
-use super::apply::FAILED_INPUTS_MAX;
+use super::failed_inputs::FailedInputs;
 use super::gateways::STREAMS_MAX;
 use super::watch::Upgraded;
-use super::{FailedInput, MatchEnd, Resumption, Room, RoomConfig, RoomEffect};
+use super::{MatchEnd, Resumption, Room, RoomConfig, RoomEffect};
 use crate::save_schedule::SaveSchedule;
 use crate::stream::Stream;
 
@@ -125,7 +124,7 @@ pub struct Rebuilt {
     game: Match,
     room: Arc<RoomState>,
     streams: Vec<Stream>,
-    failed_inputs: VecDeque<FailedInput>,
+    failed_inputs: FailedInputs,
 }
 
 impl Rebuilt {
@@ -163,7 +162,7 @@ impl Rebuilt {
             )?,
             room,
             streams: Vec::new(),
-            failed_inputs: VecDeque::new(),
+            failed_inputs: FailedInputs::default(),
         };
         if is_recorded(rebuilt.part().start()) {
             rebuilt.game.begin_tape();
@@ -192,13 +191,7 @@ impl Rebuilt {
         for stream in &mut self.streams {
             applied.outputs.iter().for_each(|output| stream.pass(output));
         }
-        if let (Some((seat, n @ 1..)), Outcome::Trapped(kind)) = (applied.record.event.input(), applied.record.outcome)
-        {
-            if self.failed_inputs.len() == FAILED_INPUTS_MAX {
-                self.failed_inputs.pop_front();
-            }
-            self.failed_inputs.push_back(FailedInput { seat, n, kind });
-        }
+        self.failed_inputs.note(&applied.record, self.game.part());
     }
 
     pub fn part(&self) -> &HostPart {

@@ -133,6 +133,9 @@ impl Room {
             }
             return;
         }
+        if let Some(refusal) = self.slowed_join(now_ms, request.player) {
+            return refuse(self, refusal);
+        }
         if let Some(GateVerdict::Refused { reason }) = &request.gate {
             refuse(self, refused(reason.clone()));
             return self.withdraw_refused(now_ms, &request, out);

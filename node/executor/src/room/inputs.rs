@@ -1,16 +1,17 @@
 //! The inputs of seats: their order, their answers, and in a paced match their way through the buffers of `pacing`.
 //!
 //! Pure, as the room is. Invariants: input `n` of a seat is applied only after `n - 1`, and once; an input that is resent is answered
-//! again; an input is acknowledged only when it is applied.
+//! again; an input is acknowledged only when it is used up; one without a number is answered when it is dropped.
 
 #![deny(clippy::disallowed_methods)]
 
 use rookery_protocol::client::LeaveReason;
 use rookery_protocol::peer::{Item, Up, UpBody};
 use rookery_protocol::{NodeLife, PlayerId, Seat};
-use rookery_runtime::matches::event::{Event, Outcome};
+use rookery_runtime::matches::event::{Amendment, Event, Outcome};
 use rookery_state::steps::StepRule;
 
+use super::failed_inputs::{INPUT_DROPPED, INPUT_SLOWED, failure_of};
 use super::pacing::{Due, Input, Offered, Pacing};
 use super::{Phase, Room, RoomEffect};
 
@@ -42,7 +43,10 @@ impl Room {
         let waiting = self.pacing.as_ref().map_or(0, |pacing| pacing.last_n(seat, attachment));
         let expected = applied.max(waiting) + 1;
         if n > expected {
-            self.streams[index].item(Item::Resend { seat, n: expected });
+            // The missing input may be one that was left to its gateway, and would come back at once.
+            if !(self.has_copy_before_0_4 && self.is_slowed(now_ms, seat)) {
+                self.streams[index].item(Item::Resend { seat, n: expected });
+            }
         } else if n == 0 || n == expected {
             if let Some(input) = self.pace(now_ms, input, out) {
                 self.apply_input(now_ms, Some(index), input, out);
@@ -62,7 +66,7 @@ impl Room {
     }
 
     /// Puts a message into its seat's buffer, as of the time at which it arrived, if it is the seat's next paced input. This calls no
-    /// guest and leaves nothing to send. Returns false for every other message, which is for [`Room::up`].
+    /// guest, and a refusal leaves with the next tick. Returns false for every other message, which is for [`Room::up`].
     pub fn offer_step(&mut self, arrived_ms: u64, from: &NodeLife, up: &Up, out: &mut Vec<RoomEffect>) -> bool {
         let (Phase::Running, Some(pacing), Some(input)) = (&self.phase, &self.pacing, input_of(&up.body)) else {
             return false;
@@ -82,7 +86,7 @@ impl Room {
         let Some(pacing) = &mut self.pacing else {
             return Some(input);
         };
-        let seat = input.seat;
+        let Input { seat, n, id, .. } = input;
         match pacing.offer(now_ms, self.game.part().next_tick_ms().unwrap_or(now_ms), input) {
             Offered::Passes(input) => return Some(input),
             Offered::Waits { missed } => self.missed_steps += missed,
@@ -93,9 +97,19 @@ impl Room {
                 );
                 self.warn(now_ms, line, out);
             }
-            Offered::Dropped => {}
+            Offered::Dropped => self.refuse_unnumbered(seat, id.filter(|_| n == 0), INPUT_DROPPED),
         }
         None
+    }
+
+    /// Answers the requests of inputs without a number that the match logic will not get.
+    fn refuse_unnumbered(&mut self, seat: Seat, ids: impl IntoIterator<Item = i64>, reason: &str) {
+        for id in ids {
+            if let Some(stream) = self.streams.iter_mut().find(|stream| stream.has(seat)) {
+                let (id, reason) = (Some(id), reason.to_owned());
+                stream.input_failed(Item::Failed { seat, n: 0, id, reason });
+            }
+        }
     }
 
     /// Applies the next input of its seat, and answers it in the stream at `index`.
@@ -104,14 +118,26 @@ impl Room {
         // The answer must come before the results of the input: one of them may be the end of the seat, which answers
         // everything that is still open.
         let place = index.map(|index| (index, self.streams[index].place()));
-        let event = match self.lag_ms(now_ms, input.seen_ms) {
-            0 => Event::Message { seat, n, data },
-            lag_ms => Event::LaggedMessage { seat, n, lag_ms, data },
+        let event = if !self.is_slowed(now_ms, seat) {
+            match self.lag_ms(now_ms, input.seen_ms) {
+                0 => Event::Message { seat, n, data },
+                lag_ms => Event::LaggedMessage { seat, n, lag_ms, data },
+            }
+        } else if n == 0 {
+            return self.refuse_unnumbered(seat, id, INPUT_SLOWED);
+        } else if self.has_copy_before_0_4 {
+            // That copy cannot skip an input. The gateway resends it until the pause is over.
+            return self.drop_waiting_inputs(seat);
+        } else {
+            Event::Amend(Box::new(Amendment {
+                skipped_input: Some((seat, n)),
+                ..Amendment::default()
+            }))
         };
         self.apply(now_ms, event, out);
         let mut is_applied = self.applied.record.outcome == Outcome::Applied;
-        if let Some(failure) = (self.applied.failure.as_ref()).filter(|_| self.applied.given_up.is_none()) {
-            let reason = failure.kind.as_str().to_owned();
+        if let Some((_, reason)) = failure_of(&self.applied.record).filter(|_| self.applied.given_up.is_none()) {
+            let reason = reason.to_owned();
             // The number of a failed input is used up, and acknowledged like any other.
             is_applied = n > 0;
             if let Some(index) = index.filter(|_| n > 0 || id.is_some()) {
@@ -181,7 +207,8 @@ impl Room {
         }
         | Due::Leave { seat, attachment, .. }) = due;
         if !self.holds_seat(seat, attachment) {
-            return self.drop_waiting_inputs(seat);
+            // An answer would reach the seat's next connection, whose requests have numbers of their own.
+            return self.pacing.iter_mut().for_each(|pacing| pacing.clear(seat));
         }
         // The inputs of a player whose socket has closed still count.
         let index = self.streams.iter().position(|stream| stream.has(seat));
@@ -216,7 +243,9 @@ impl Room {
     /// The seat's client is told which input was applied last, and may give the next numbers to other inputs.
     pub(super) fn drop_waiting_inputs(&mut self, seat: Seat) {
         if let Some(pacing) = &mut self.pacing {
+            let ids = pacing.unnumbered_ids(seat);
             pacing.clear(seat);
+            self.refuse_unnumbered(seat, ids, INPUT_DROPPED);
         }
     }
 
@@ -227,8 +256,11 @@ impl Room {
             return;
         }
         let pacing = rule.map(|rule| Box::new(Pacing::new(rule, tick_hz)));
-        let before = std::mem::replace(&mut self.pacing, pacing);
-        for seat in before.iter().flat_map(|before| before.waiting_seats()) {
+        let Some(before) = std::mem::replace(&mut self.pacing, pacing) else {
+            return;
+        };
+        for seat in before.waiting_seats() {
+            self.refuse_unnumbered(seat, before.unnumbered_ids(seat), INPUT_DROPPED);
             let n = self.game.part().seat(seat).map_or(0, |seated| seated.last_n) + 1;
             if let Some(stream) = self.streams.iter_mut().find(|stream| stream.has(seat)) {
                 stream.item(Item::Resend { seat, n });
@@ -246,14 +278,7 @@ impl Room {
 
     /// Resends the failures of a seat's inputs. They must come before the acknowledgement of these inputs.
     pub(super) fn resend_failures(&mut self, index: usize, seat: Seat) {
-        for failed in self.failed_inputs.iter().filter(|failed| failed.seat == seat) {
-            self.streams[index].input_failed(Item::Failed {
-                seat,
-                n: failed.n,
-                id: None,
-                reason: failed.kind.as_str().to_owned(),
-            });
-        }
+        self.streams[index].repeat_failures(self.failed_inputs.items(seat));
     }
 }
 

@@ -225,6 +225,13 @@ impl Pacing {
         }
     }
 
+    /// The request numbers of a seat's waiting inputs that nobody would send again.
+    pub(super) fn unnumbered_ids(&self, seat: Seat) -> Vec<i64> {
+        let waiting = self.seats.get(&seat).into_iter().flat_map(|buffer| &buffer.waiting);
+        let unnumbered = waiting.filter(|waiting| waiting.input.n == 0);
+        unnumbered.filter_map(|waiting| waiting.input.id).collect()
+    }
+
     /// Forgets a seat that was left.
     pub(super) fn remove(&mut self, seat: Seat) {
         self.seats.remove(&seat);

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::HandedStream;
 
+use super::blame::Blame;
 use super::gateways::STREAMS_MAX;
 use super::{HandedRoom, MatchEnd, Phase, Resumption, Room, RoomEffect, head_of, tick_ms_of};
 use crate::stream::Stream;
@@ -122,6 +123,7 @@ impl Room {
         if self.head.synced != was_synced {
             self.streams.iter_mut().for_each(Stream::renew_head);
         }
+        self.blame = Blame::default();
         self.follow_pace();
         Ok(())
     }

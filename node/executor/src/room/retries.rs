@@ -34,7 +34,11 @@ impl Room {
             skips_random,
             ..Amendment::default()
         };
-        // In the same step, so that a backup has both events or neither. The caller still needs the results of the first.
+        self.amend_failure(now_ms, amendment, out);
+    }
+
+    /// Amends a failed call in the same step, so that a backup has both events or neither. The caller still gets the results of the first.
+    pub(super) fn amend_failure(&mut self, now_ms: u64, amendment: Amendment, out: &mut Vec<RoomEffect>) {
         let failed = std::mem::take(&mut self.applied);
         self.apply(now_ms, Event::Amend(Box::new(amendment)), out);
         self.applied = failed;

@@ -2,6 +2,7 @@
 //! saved. The ordinary exchange between rooms and gateways is tested by `session::simulation`.
 
 mod backfill;
+mod blame;
 mod effects;
 mod ending;
 mod images;
@@ -17,7 +18,7 @@ use bytes::Bytes;
 use rookery_protocol::client::JoinRole;
 use rookery_protocol::output::Attachment;
 use rookery_protocol::peer::{HandedSeat, Item, JoinRequest, MatchFailure, Up, UpBody, WirePayload};
-use rookery_protocol::{NodeName, SessionId};
+use rookery_protocol::{NodeName, Seat, SessionId};
 use rookery_runtime::matches::part::{HostPart, StartRecord};
 use rookery_runtime::wasm::{Engine, EngineConfig, Module};
 use rookery_test_guest::Guest;
@@ -111,7 +112,12 @@ fn say(room: &mut Room, now_ms: u64, from: &str, body: UpBody) -> Vec<RoomEffect
 
 /// Seats a player whose number is also the number of the connection. Returns the seat.
 fn join(room: &mut Room, from: &str, who: u64) -> Seat {
-    let request = JoinRequest {
+    say(room, 0, from, UpBody::Join(Box::new(join_request(from, who))));
+    room.game().part().seat_of(player(who)).expect("there is room")
+}
+
+fn join_request(from: &str, who: u64) -> JoinRequest {
+    JoinRequest {
         req: who,
         player: player(who),
         name: format!("p{who}"),
@@ -123,9 +129,7 @@ fn join(room: &mut Room, from: &str, who: u64) -> Seat {
         returning: None,
         syncs: true,
         gate: None,
-    };
-    say(room, 0, from, UpBody::Join(Box::new(request)));
-    room.game().part().seat_of(player(who)).expect("there is room")
+    }
 }
 
 fn here(room: &mut Room, from: &str, seat: Seat, number: u64, who: u64) {

@@ -64,10 +64,7 @@ impl<L: Listener> MatchLink<L> {
             // The stream starts, or starts again. Outputs are resent after a loss, but other answers are not: whether
             // inputs without a number were applied may stay unknown.
             for local in self.seats.values_mut() {
-                local
-                    .unnumbered
-                    .iter_mut()
-                    .for_each(|input| input.is_outcome_unknown = true);
+                local.doubt_unnumbered(now_ms);
             }
             if !head.synced {
                 self.end_state(now_ms, frame.last);

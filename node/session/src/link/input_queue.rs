@@ -21,6 +21,9 @@ const INPUT_OVERHEAD_BYTES: usize = 64;
 /// The most repeated requests that wait for the answer to one input. An honest client repeats one now and then.
 const REPEATS_MAX: usize = 8;
 
+/// How many failures are kept for requests that repeat their inputs: as many as our clients have under way.
+const FAILURES_MAX: usize = 128;
+
 /// So many inputs are resent to a new owner at once. Of more, the first goes ahead.
 const RESENT_AT_ONCE: usize = 3;
 
@@ -74,6 +77,8 @@ pub(super) struct InputQueue {
     unacked: VecDeque<UnackedInput>,
     unacked_bytes: usize,
     acked: u64,
+    /// The latest inputs that had no effect, with the reasons.
+    failures: VecDeque<(u64, Box<str>)>,
     /// The client was asked to resend from the expected number, and has not done so yet.
     resend_requested: bool,
     /// Only the first input was sent to the owner. The others wait for its acknowledgement.
@@ -87,6 +92,7 @@ impl InputQueue {
             unacked: VecDeque::new(),
             unacked_bytes: 0,
             acked: n,
+            failures: VecDeque::new(),
             resend_requested: false,
             holds_back: false,
         }
@@ -165,14 +171,26 @@ impl InputQueue {
 
     /// The match logic failed on input `n`, which will be acknowledged like the others. Returns the numbers of the
     /// requests that are answered by this.
-    pub(super) fn failed(&mut self, n: u64) -> Vec<i64> {
+    pub(super) fn failed(&mut self, n: u64, reason: &str) -> Vec<i64> {
         let Some(input) = self.unacked.iter_mut().find(|input| input.n == n) else {
             return Vec::new();
         };
         let ids = input.ids().collect();
         input.id = None;
         input.repeats.clear();
+        if self.failure_of(n).is_none() {
+            if self.failures.len() == FAILURES_MAX {
+                self.failures.pop_front();
+            }
+            self.failures.push_back((n, reason.into()));
+        }
         ids
+    }
+
+    /// Why input `n` had no effect, if that is known.
+    pub(super) fn failure_of(&self, n: u64) -> Option<&str> {
+        let (_, reason) = self.failures.iter().find(|(failed, _)| *failed == n)?;
+        Some(reason)
     }
 
     /// Drops all inputs and continues after `n`: the match was restored from an older state, or did not know the seat.

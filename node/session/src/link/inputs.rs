@@ -9,7 +9,7 @@ use rookery_protocol::peer::UpBody;
 use rookery_protocol::{NodeLife, Seat};
 
 use super::input_queue::{Offer, Pace};
-use super::refusals::{not_joined, out_of_turn, unavailable};
+use super::refusals::{input_failed, not_joined, out_of_turn, unavailable};
 use super::seats::{UnnumberedInput, answer_applied};
 use super::{ACK_WITHIN_MS, HOLD_MS, MatchLink, Route, Uplink};
 use crate::listener::Listener;
@@ -135,6 +135,9 @@ impl<L: Listener> MatchLink<L> {
                 session.refuse(id, unavailable());
             }
             return;
+        }
+        if let Some(reason) = id.and_then(|_| seat.inputs.failure_of(n)) {
+            return session.refuse(id, input_failed(reason));
         }
         match seat.inputs.offer(n, id, data.clone()) {
             Offer::Accepted if seat.inputs.holds_back() => seat.resend_at_ms = None,

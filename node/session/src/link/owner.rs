@@ -75,6 +75,7 @@ impl<L: Listener> MatchLink<L> {
             .for_each(|detaching| detaching.sent_at_ms = now_ms);
         let Some(pace) = inputs else { return };
         for (seat, local) in &mut self.seats {
+            local.doubt_unnumbered(now_ms);
             local.resend_inputs(now_ms, pace, *seat, (match_id, stream), &owner, uplink);
         }
     }
@@ -94,7 +95,9 @@ impl<L: Listener> MatchLink<L> {
 
     /// An owner that has given this node up answers nothing until it is told the seats, and that report can be lost like any message.
     pub(super) fn remind_silent_owner(&mut self, now_ms: u64, owner: &NodeLife, uplink: &impl Uplink) {
-        let waits = |local: &LocalSeat<L>| local.is_unserved || local.inputs.unacked().next().is_some();
+        let waits = |local: &LocalSeat<L>| {
+            local.is_unserved || !local.unnumbered.is_empty() || local.inputs.unacked().next().is_some()
+        };
         if !self.is_in_doubt && !self.seats.values().any(waits) {
             self.silent_since_ms = None;
         } else if now_ms >= *self.silent_since_ms.get_or_insert(now_ms) + RESEND_AFTER_MS {

@@ -1,8 +1,15 @@
 //! The refusals that a link sends.
 
+use rookery_executor::room::{INPUT_DROPPED, INPUT_SLOWED};
 use rookery_protocol::client::ServerMessage;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_store::MatchStatus;
+
+/// Clients hold back all inputs for this long after a dropped one, and a paced match takes some steps meanwhile.
+const DROPPED_RETRY_MS: u64 = 100;
+const SLOWED_RETRY_MS: u64 = 1_000;
+
+const SLOWED: &str = "the input was dropped: the match logic has failed on too many of this player's";
 
 pub(super) fn not_joined() -> Refusal {
     Refusal::new(ErrorCode::MatchNotJoined, "this session has no seat in that match")
@@ -31,11 +38,34 @@ pub(super) fn closed(ending: Option<&ServerMessage>) -> Refusal {
 
 /// The refusal of an input on which the match logic failed, or after whose arrival the match ended by a failure.
 pub(super) fn input_failed(reason: &str) -> Refusal {
+    let message = match reason {
+        INPUT_SLOWED => SLOWED,
+        _ => "the match logic failed on the input, which had no effect",
+    };
+    Refusal::new(ErrorCode::MatchInputFailed, message).with("reason", reason)
+}
+
+/// The refusal of an input without a number. If the match logic never got it, its client may send it again.
+pub(super) fn unnumbered_failed(reason: &str) -> Refusal {
+    let (message, retry_ms) = match reason {
+        INPUT_DROPPED => (
+            "the input was dropped before its turn in the match's pace",
+            DROPPED_RETRY_MS,
+        ),
+        INPUT_SLOWED => (SLOWED, SLOWED_RETRY_MS),
+        _ => return input_failed(reason),
+    };
+    Refusal::new(ErrorCode::RateLimited, message)
+        .with("retry_ms", retry_ms)
+        .with("reason", reason)
+}
+
+/// The refusal of an input without a number that was sent to the owner, and got no answer.
+pub(super) fn outcome_unknown() -> Refusal {
     Refusal::new(
-        ErrorCode::MatchInputFailed,
-        "the match logic failed on the input, which had no effect",
+        ErrorCode::Unavailable,
+        "the match has not answered: the input may or may not have been applied",
     )
-    .with("reason", reason)
 }
 
 /// The refusal of an input that was dropped because lower numbers are missing. `due` is the number that comes next.

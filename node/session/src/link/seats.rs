@@ -11,10 +11,10 @@ use rookery_protocol::{MatchId, NodeLife, Seat};
 
 use super::delivery::{send_missed, send_values};
 use super::input_queue::{InputQueue, Pace, UnackedInput};
-use super::refusals::{input_failed, unavailable};
+use super::refusals::{input_failed, outcome_unknown, unavailable, unnumbered_failed};
 use super::requests::PendingKind;
 use super::state::Feed;
-use super::{MatchLink, Uplink};
+use super::{MatchLink, RESEND_AFTER_MS, Uplink};
 use crate::listener::Listener;
 
 /// A seat whose player is connected to this gateway.
@@ -107,7 +107,7 @@ impl<L: Listener> LocalSeat<L> {
     pub(super) fn refuse_waiting(&mut self, refusal: &Refusal) {
         for input in self.unnumbered.drain(..) {
             let refusal = if input.is_outcome_unknown {
-                unavailable()
+                outcome_unknown()
             } else {
                 refusal.clone()
             };
@@ -118,11 +118,21 @@ impl<L: Listener> LocalSeat<L> {
         }
     }
 
+    /// Inputs without a number, or their answers, may have been lost. Neither is resent, so only an answer that is under way is waited for.
+    pub(super) fn doubt_unnumbered(&mut self, now_ms: u64) {
+        for input in &mut self.unnumbered {
+            input.is_outcome_unknown = true;
+            input.until_ms = input.until_ms.min(now_ms + RESEND_AFTER_MS);
+        }
+    }
+
     /// The match logic failed on an input: refuses the requests that wait for its answer.
     pub(super) fn input_failed(&mut self, n: u64, id: Option<i64>, reason: &str) {
         let index = id.and_then(|id| self.unnumbered.iter().position(|input| input.id == id));
-        let unnumbered = index.map(|index| self.unnumbered.swap_remove(index).id);
-        for id in self.inputs.failed(n).into_iter().chain(unnumbered) {
+        if let Some(input) = index.map(|index| self.unnumbered.swap_remove(index)) {
+            self.session.refuse(Some(input.id), unnumbered_failed(reason));
+        }
+        for id in self.inputs.failed(n, reason) {
             self.session.refuse(Some(id), input_failed(reason));
         }
     }
@@ -226,6 +236,8 @@ impl<L: Listener> MatchLink<L> {
         };
         let (moved_from, returning) = (pending.moved_from(), pending.returning());
         let session = pending.session;
+        let own = (self.seats.get_mut(&joined.seat)).filter(|before| Arc::ptr_eq(&before.session, &session));
+        let unnumbered = own.map(|own| std::mem::take(&mut own.unnumbered)).unwrap_or_default();
         let inputs = match self.seats.remove(&joined.seat) {
             Some(before) if Arc::ptr_eq(&before.session, &session) && !before.awaits_reset => before.inputs,
             Some(before) if Arc::ptr_eq(&before.session, &session) => {
@@ -304,7 +316,7 @@ impl<L: Listener> MatchLink<L> {
             role: joined.role,
             inputs,
             ack: None,
-            unnumbered: Vec::new(),
+            unnumbered,
             resend_at_ms: None,
             sent_at_ms: 0,
             last_resent: None,

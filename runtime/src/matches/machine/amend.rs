@@ -1,6 +1,6 @@
 //! Changes that the host makes in the name of the match logic: a timer that is set again and new random numbers after a
-//! failed call, mail that is refused, and the timers and values of a version that the match returns to. The owner decides them; a replay
-//! only repeats them.
+//! failed call, failures that a player pays for, mail and inputs that are refused, and the timers and values of a version that the match
+//! returns to. The owner decides them; a replay only repeats them.
 
 use std::collections::BTreeSet;
 
@@ -33,6 +33,13 @@ impl Match {
         }
         if let Some(stamp) = amendment.refused.filter(|stamp| host.part.note_mail(stamp)) {
             host.part.note_refusal(&stamp);
+        }
+        if let Some((seat, n)) = amendment.skipped_input {
+            host.part.seats.note_input(seat, n);
+        }
+        if amendment.excuses_failure {
+            host.part.traps_at_ms.pop_back();
+            self.undo_time.excuse_last();
         }
         CallResult::Done
     }

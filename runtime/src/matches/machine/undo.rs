@@ -28,6 +28,8 @@ const QUICK_UNDO_BYTES_MAX: u64 = 8 << 20;
 pub(super) struct UndoTime {
     took: Duration,
     at_ms: u64,
+    /// The share of the last undo in `took`.
+    last: Duration,
 }
 
 impl UndoTime {
@@ -35,7 +37,12 @@ impl UndoTime {
         *self = UndoTime {
             took: self.level(now_ms) + took,
             at_ms: now_ms,
+            last: took,
         };
+    }
+
+    pub(super) fn excuse_last(&mut self) {
+        self.took -= std::mem::take(&mut self.last);
     }
 
     fn is_used_up(&self, now_ms: u64) -> bool {

@@ -80,6 +80,10 @@ impl Tallies {
             tally.metrics.ticks_late.inc_by(counts.ticks_late);
             tally.metrics.ticks_skipped.inc_by(counts.ticks_skipped);
         }
+        if counts.undone > 0 {
+            tally.metrics.players_slowed.inc_by(counts.players_slowed);
+            tally.metrics.players_removed.inc_by(counts.players_removed);
+        }
         if counts.mail_refused > 0 {
             tally.metrics.mail_refused.inc_by(counts.mail_refused);
         }

@@ -139,3 +139,32 @@ fn inputs_wait_on_through_an_upgrade_and_are_asked_for_again_if_the_pace_ends() 
     send(&mut room, seat, (1, 2), "b");
     assert_eq!(applied(&room, seat), 2);
 }
+
+#[test]
+fn an_input_without_a_number_is_answered_when_it_is_dropped() {
+    let dropped = |seat| Item::Failed {
+        seat,
+        n: 0,
+        id: Some(7),
+        reason: "dropped".into(),
+    };
+    let asking = |before: &[&'static str]| {
+        let (mut room, seat) = waiting(before);
+        input(&mut room, "a", seat, 0, Some(7), b"a");
+        (room, seat)
+    };
+    let (mut room, seat) = asking(&["a"; 30]);
+    assert_eq!(tick(&mut room, 2), [dropped(seat)]);
+
+    let (mut room, seat) = asking(&[]);
+    room.upgrade(1, &module(None, "2"), &mut Vec::new()).unwrap();
+    assert!(tick(&mut room, 2).contains(&dropped(seat)));
+
+    let (mut room, seat) = asking(&[]);
+    let again = JoinRequest {
+        req: 9,
+        ..join_request("a", 1)
+    };
+    say(&mut room, 1, "a", UpBody::Join(Box::new(again)));
+    assert_eq!(tick(&mut room, 2), [dropped(seat)]);
+}

@@ -1,0 +1,62 @@
+//! The latest numbered inputs of each seat that were used up without effect. They are resent to a gateway that may have missed that.
+//!
+//! Pure. Invariant: one seat's failures never displace another's.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::{BTreeMap, VecDeque};
+
+use rookery_protocol::Seat;
+use rookery_protocol::peer::Item;
+use rookery_runtime::matches::event::{Event, Outcome, Record};
+use rookery_runtime::matches::part::HostPart;
+
+/// The reason in an [`Item::Failed`] for an input that the match logic did not get, because its player is slowed down.
+pub const INPUT_SLOWED: &str = "slowed";
+
+/// The reason for a paced input without a number that was dropped before its turn.
+pub const INPUT_DROPPED: &str = "dropped";
+
+/// As many as our clients have under way. A gateway that is further behind is told that its input was applied.
+const PER_SEAT_MAX: usize = 128;
+
+#[derive(Debug, Default)]
+pub(super) struct FailedInputs(BTreeMap<Seat, VecDeque<(u64, &'static str)>>);
+
+impl FailedInputs {
+    pub(super) fn note(&mut self, record: &Record, part: &HostPart) {
+        let Some(((seat, n @ 1..), reason)) = failure_of(record) else {
+            return;
+        };
+        if !self.0.contains_key(&seat) {
+            self.0.retain(|seat, _| part.seat(*seat).is_some());
+        }
+        let failed = self.0.entry(seat).or_default();
+        if failed.len() == PER_SEAT_MAX {
+            failed.pop_front();
+        }
+        failed.push_back((n, reason));
+    }
+
+    pub(super) fn items(&self, seat: Seat) -> impl Iterator<Item = Item> {
+        self.0
+            .get(&seat)
+            .into_iter()
+            .flatten()
+            .map(move |&(n, reason)| Item::Failed {
+                seat,
+                n,
+                id: None,
+                reason: reason.to_owned(),
+            })
+    }
+}
+
+/// The seat and number of the input that an event has used up without effect, and the reason.
+pub(super) fn failure_of(record: &Record) -> Option<((Seat, u64), &'static str)> {
+    match (&record.event, record.outcome) {
+        (event, Outcome::Trapped(kind)) => Some((event.input()?, kind.as_str())),
+        (Event::Amend(amendment), Outcome::Applied) => Some((amendment.skipped_input?, INPUT_SLOWED)),
+        _ => None,
+    }
+}

@@ -1,0 +1,113 @@
+//! What a client hears of an input with an `id` that is lost, dropped or repeated.
+
+use rookery_executor::room::RoomConfig;
+use rookery_test_guest::Guest;
+
+use super::*;
+
+/// The clients of the first gateway, in a paced match that fails on every input.
+struct Asking {
+    room: Room,
+    gateway: GatewayNode,
+    client: Arc<Client>,
+}
+
+impl Asking {
+    fn new() -> Self {
+        let guest = Guest::new("paced")
+            .ticking(20)
+            .extra("paced-hz", "20")
+            .on("message", "unreachable");
+        let module = Engine::new(EngineConfig::default())
+            .unwrap()
+            .compile(&guest.component())
+            .unwrap();
+        let game = Match::create(&module, StartRecord::new(MatchId::from_u128(7), &module, 1, 0)).unwrap();
+        let mut room = Room::new(game, RoomConfig::of_tests(life("owner").name, 1));
+        room.start(0, &mut Vec::new()).unwrap();
+        room.release(0, &mut Vec::new());
+        let gateway = Simulation::new(1, 0).gateways.remove(0);
+        let client = Arc::clone(&gateway.clients[0].0);
+        let mut asking = Self { room, gateway, client };
+        asking.answers(0);
+        asking
+    }
+
+    fn send(&mut self, id: Option<i64>, n: Option<u64>) {
+        let (seat, data) = (self.client.seat.lock().unwrap(), Payload::Raw("1".into()));
+        (self.gateway.link).send(0, &self.client, seat, ClientInput { id, n, data }, &self.gateway.uplink);
+    }
+
+    /// Delivers all messages at this time. Returns the code or else the type of each answer.
+    fn answers(&mut self, now_ms: u64) -> Vec<String> {
+        let GatewayNode {
+            life: from,
+            link,
+            uplink,
+            ..
+        } = &mut self.gateway;
+        for (_, up) in uplink.queue.lock().drain(..) {
+            self.room.up(now_ms, from, up, &mut Vec::new());
+        }
+        self.room.wake(now_ms, || true, &mut Vec::new());
+        self.room.flush(|_, frame| {
+            link.receive_frame(now_ms, &life("owner"), frame, uplink);
+            true
+        });
+        link.wake(now_ms, uplink);
+        let answer = |frame: Bytes| {
+            let tree = Tree::read(Encoding::Json, &frame).unwrap();
+            tree.get("id")?;
+            Some(tree.get("code").or(tree.get("type"))?.as_text()?.to_owned())
+        };
+        self.client.frames.lock().drain(..).filter_map(answer).collect()
+    }
+}
+
+#[test]
+fn an_input_beyond_the_pace_is_refused_at_once() {
+    let mut asking = Asking::new();
+    (0..30).for_each(|_| asking.send(None, None));
+    asking.send(Some(1), None);
+    assert_eq!(asking.answers(1), ["rate_limited"]);
+}
+
+#[test]
+fn an_input_that_is_lost_with_a_connection_is_refused_soon() {
+    let mut asking = Asking::new();
+    asking.send(Some(1), None);
+    asking.gateway.uplink.queue.lock().clear();
+    asking.gateway.link.resend(0, &asking.gateway.uplink);
+    assert_eq!(asking.answers(2_000), ["unavailable"]);
+}
+
+#[test]
+fn an_input_behind_a_second_join_is_answered() {
+    let mut asking = Asking::new();
+    let options = JoinOptions {
+        role: JoinRole::Player,
+        ctx: WirePayload::Absent,
+        moved_from: None,
+        returning: None,
+    };
+    let request = SeatRequest {
+        session: Arc::clone(&asking.client),
+        id: None,
+        options,
+        reply: None,
+    };
+    asking.gateway.link.join(0, request, &asking.gateway.uplink);
+    asking.send(Some(1), None);
+    assert!(asking.answers(1).is_empty());
+    assert_eq!(asking.answers(500), ["match.input_failed"]);
+}
+
+#[test]
+fn a_failed_input_that_is_repeated_gets_the_same_answer() {
+    let mut asking = Asking::new();
+    asking.send(Some(1), Some(1));
+    asking.answers(1);
+    assert_eq!(asking.answers(500), ["match.input_failed"]);
+    asking.send(Some(2), Some(1));
+    assert_eq!(asking.answers(501), ["match.input_failed"]);
+}
