@@ -38,7 +38,7 @@ use rookery_protocol::{MatchId, NodeLife, NodeName, Seat};
 use self::confirmation::Confirmation;
 use self::input_queue::Pace;
 pub use self::inputs::ClientInput;
-use self::refusals::unavailable;
+use self::refusals::outcome_unknown;
 use self::requests::{Detaching, Pending};
 pub use self::requests::{JoinOptions, SeatRequest};
 use self::seats::LocalSeat;
@@ -64,8 +64,7 @@ const RESEND_AFTER_MS: u64 = 2_000;
 pub trait Uplink {
     /// Sends a message to the owner. If it cannot be sent now it is dropped, and the link resends it later.
     fn send(&self, owner: &NodeLife, match_id: MatchId, stream: u64, body: UpBody);
-    /// Starts a lookup of the match's owner. It ends with a call of [`MatchLink::located`],
-    /// [`MatchLink::end_without_owner`] or [`MatchLink::not_found`].
+    /// Starts a lookup of the match's owner. It ends with a call of [`MatchLink::located`], or with the end of the link.
     fn locate(&self, match_id: MatchId);
 }
 
@@ -250,7 +249,7 @@ impl<L: Listener> MatchLink<L> {
             local.unnumbered.retain(|input| {
                 let is_in_time = now_ms < input.until_ms;
                 if !is_in_time {
-                    session.refuse(Some(input.id), unavailable());
+                    session.refuse(Some(input.id), outcome_unknown());
                 }
                 is_in_time
             });

@@ -176,7 +176,10 @@ impl DryRun<'_> {
         self.step("start", Event::Start)?;
         let start_timer = self.manifest.start_timer();
         if start_timer.is_some_and(|id| self.game_match.part().has_timer(id)) {
-            self.add_finding(Severity::Note, "start has more to wait for, so join was not tried".into());
+            self.add_finding(
+                Severity::Note,
+                "start has more to wait for, so join was not tried".into(),
+            );
             return self.idle();
         }
         let player = PlayerId::from_u128(1);

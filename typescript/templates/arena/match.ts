@@ -27,6 +27,7 @@ export default class Arena implements Match<Types> {
     joinsAwait: "start",
     durability: "replicated",
     accepts: "namespace",
+    failingPlayers: "remove",
   };
   static schema = State;
   static inputs = Inputs;

@@ -33,6 +33,7 @@ export default class Football implements Match<Types> {
     joinsAwait: "start",
     durability: "replicated",
     accepts: "namespace",
+    failingPlayers: "remove",
   };
   static schema = State;
   static inputs = Inputs;

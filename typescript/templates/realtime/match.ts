@@ -20,6 +20,7 @@ export default class Race implements Match<Types> {
     joinsAwait: "start",
     durability: "replicated",
     accepts: "namespace",
+    failingPlayers: "remove",
   };
   static schema = State;
   static inputs = Inputs;

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::HandedStream;
 
+use super::blame::Blame;
 use super::gateways::STREAMS_MAX;
 use super::{HandedRoom, MatchEnd, Phase, Resumption, Room, RoomEffect, empty_after_ms, head_of, tick_ms_of};
 use crate::stream::Stream;
@@ -123,6 +124,7 @@ impl Room {
         if self.head.synced != was_synced {
             self.streams.iter_mut().for_each(Stream::renew_head);
         }
+        self.blame = Blame::default();
         self.follow_pace();
         Ok(())
     }
