@@ -91,6 +91,9 @@ async fn a_new_client_finds_the_seat_of_its_player_unless_it_opts_out() {
         ben.quick("duel", ()).await.unwrap(),
     );
     assert_eq!(first.id(), full.id());
+    // Until the next match opens, every search tries the full one first.
+    let cem = connect(0).guest("Cem").await.unwrap();
+    let next = cem.quick("duel", ()).await.unwrap();
 
     let restarted = connect(1).account(ana.status().account).unwrap();
     let seats = restarted.current().await.unwrap().seats;
@@ -103,7 +106,7 @@ async fn a_new_client_finds_the_seat_of_its_player_unless_it_opts_out() {
 
     let third = connect(0).account(ana.status().account).unwrap();
     let other = third.quick_with("duel", (), json!({"resume": false})).await.unwrap();
-    assert_ne!(other.id(), first.id());
+    assert_eq!(other.id(), next.id());
 }
 
 #[tokio::test(flavor = "multi_thread")]
