@@ -4,9 +4,9 @@ import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 
 const BUNDLES = [
-  ["@rookery/client", "dist/rookery.min.js", 18_500],
-  ["@rookery/client/state", "dist/rookery-state.min.js", 19_800],
-  ["@rookery/client/backend", "dist/rookery-backend.min.js", 2_800],
+  ["@rookery/client", "dist/rookery.min.js", 19_000],
+  ["@rookery/client/state", "dist/rookery-state.min.js", 19_900],
+  ["@rookery/client/backend", "dist/rookery-backend.min.js", 2_900],
 ];
 for (const [name, file, max] of BUNDLES) {
   const bundle = readFileSync(file);

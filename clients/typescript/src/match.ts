@@ -214,9 +214,13 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
 
   /** Tells how the players differ from those `before`. Why the others have left is not known. */
   #tellMissed(before: Match["players"], own: number): void {
-    const only = (one: Match["players"], other: Match["players"]) => Array.from(one.values()).filter(({ seat, player }) => other.get(seat)?.player !== player);
+    const only = (one: Match["players"], other: Match["players"]) =>
+      Array.from(one.values()).filter(({ seat, player }) => other.get(seat)?.player !== player);
     const joined = only(this.players, before);
-    const left = only(before, this.players).map(({ seat }) => ({ seat, reason: seat === own ? ("timed_out" as const) : ("left" as const) }));
+    const left = only(before, this.players).map(({ seat }) => ({
+      seat,
+      reason: seat === own ? ("timed_out" as const) : ("left" as const),
+    }));
     if (joined.length || left.length) this.emit("players", { match: this.id, seq: 0, joined, left, away: [], back: [] });
   }
 

@@ -40,6 +40,8 @@ export type ErrorCode =
   | "match.too_many"
   /** The match logic failed on the input or the join, and the call was undone; `details.reason` says how. The input still counts as applied and is acknowledged. An input that is pending when the match fails permanently also gets this code. Continue with the next input. */
   | "match.input_failed"
+  /** The client has taken the join back by `match.abort`, and the match has not heard of it. Join again if the seat is still wanted. */
+  | "aborted"
   /** No module of this name or version is published. Ask for another module. */
   | "module.not_found"
   /** The module cannot be used, or it failed when the match was created. `details.reason` says why. Report it to the module's author. */
@@ -175,6 +177,8 @@ export interface ListedMatch {
   label: Record<string, string>;
   /** Whether the match takes players now. */
   joinable: boolean;
+  /** `true` if the match has a password; absent otherwise. */
+  locked?: boolean;
   /** The node that runs it. */
   node: string;
 }
@@ -287,6 +291,38 @@ export interface LeaderboardEntry {
   data?: Payload;
 }
 
+/** A seat of the player. */
+export interface CurrentSeat {
+  /** The match's id. */
+  match: string;
+  /** The match's module. */
+  module: string;
+  /** The seat's role. */
+  role: "player" | "spectator" | "bot";
+}
+
+/** A seat that a match keeps free for the player. */
+export interface ReservedSeat {
+  /** The match's id. */
+  match: string;
+  /** The ticket. `queue.leave` with it frees the seat. */
+  ticket: string;
+  /** The queue that has formed the match. */
+  queue: string;
+  /** The player's team. */
+  team: number;
+}
+
+/** A ticket of the player that has no match yet. */
+export interface WaitingTicket {
+  /** The ticket. */
+  ticket: string;
+  /** Its queue. */
+  queue: string;
+  /** How long it has waited. */
+  waited_ms: number;
+}
+
 /** A player who was found by name. */
 export interface FoundPlayer {
   /** The player's id. */
@@ -387,24 +423,30 @@ export interface Requests {
     name?: string;
     /** Whether the node draws a room code for the match: 8 letters and digits, by which it can be joined while it lives. The match is then private, and cannot have a `name`. Default: `false`. */
     code?: boolean;
+    /** A password of at most 256 bytes, which every new seat needs, also the creator's. Send it only to a node whose `session.opened` has a `revision`: others ignore it. Default: none, which an empty text also means. */
+    password?: string;
   };
   /** Joins the module's open match with the most connected players, or creates one. Concurrent requests, on any nodes, never create a match while another has a free seat. Only matches of the version that a new one would have count. Refused with `module.not_found`, `module.unsigned`, `module.invalid`, `forbidden`, `match.too_many`, `match.refused`, `match.input_failed`. */
   "match.quick": {
     /** As in `match.create`. */
     module: string;
-    /** Keys and values that the match's label must have. Default: none. */
-    label?: Record<string, string>;
+    /** Keys and values that the match's label must have. A boolean or a number counts as its text. Default: none. */
+    label?: Record<string, string | number | boolean>;
     /** Parameters for the new match, if one is created. Default: nothing. */
     params?: Payload;
     /** Data that is passed to the match logic's `join`, unless the player has the seat already (`rejoined`). Default: nothing. */
     ctx?: Payload;
+    /** Whether the player comes back to a seat that they have and this session does not hold, instead of getting another. Default: `false`. */
+    resume?: boolean;
   };
   /** Lists live matches of the whole cluster in the order of their creation, without private ones. A node that does not answer in time is left out. */
   "match.list": {
     /** Only matches of this module. Default: all modules. */
     module?: string;
-    /** Keys and values that the match's label must have. Default: none. */
-    label?: Record<string, string>;
+    /** Keys and values that the match's label must have. A boolean or a number counts as its text. Default: none. */
+    label?: Record<string, string | number | boolean>;
+    /** Only matches that take players now, or with `false` only the others. Default: both. */
+    joinable?: boolean;
     /** How many matches to list, at most 500. Default: 100. */
     limit?: number;
     /** The `cursor` of the previous page. Default: the first match. */
@@ -422,6 +464,13 @@ export interface Requests {
     role?: "player" | "spectator";
     /** When rejoining, the highest `seq` without `key` that the client has received. Missed outputs follow the answer, or `match.reset` if some are no longer kept. Default: none. */
     since?: number;
+    /** The match's password, if it has one and the player has no seat in it. Without the right one the join is `match.refused`, and `details.password` is `needed` or `wrong`. Default: none. */
+    password?: string;
+  };
+  /** Takes back a `match.join`, `match.quick` or `world.enter` of this connection. That request is still answered: with `aborted` if the match has not heard of it, and otherwise as usual. Leave the seat then. */
+  "match.abort": {
+    /** The `id` of the request. */
+    request: number;
   };
   /** Gives up the seat in a match. Refused with `match.not_joined`. */
   "match.leave": {
@@ -449,6 +498,8 @@ export interface Requests {
     party?: string;
     /** The player's round trip to each region of `region.list`, in milliseconds, for at most 64 regions. Fractions are rounded. matchmaking.md says how queues use them. Default: none. */
     rtt?: Record<string, number>;
+    /** Whether the player comes back to what they have from this queue. If that is a seat which this session does not hold, the answer is `queue.already_waiting` with `details.match`. If it is a matched ticket, `queue.matched` follows the answer, also if it was sent before. Default: `false`. */
+    resume?: boolean;
   };
   /** Cancels a ticket, in any state. A seat that was reserved for it is freed at once. Refused with `queue.unknown`. */
   "queue.leave": {
@@ -633,6 +684,8 @@ export interface Requests {
     /** The largest number of entries. Default: as leaderboards.md says. */
     limit?: number;
   };
+  /** Returns the matches in which the player sits or is expected, and the queues in which they wait, through any of their sessions. While the owner of such a match is being replaced, the answer waits for up to 10 s. */
+  "player.current": Record<never, never>;
   /** Changes the player's name. A player with a password signs in with the new name from then on. accounts.md has the rules and the limit. Refused with `name.taken`, `forbidden`. */
   "player.rename": {
     /** The new name. The name that the player has already changes nothing, so the request may be repeated. */
@@ -750,6 +803,7 @@ export interface AnswerTo {
   "match.quick": "match.joined";
   "match.list": "match.listed";
   "match.join": "match.joined";
+  "match.abort": "match.aborting";
   "match.leave": "match.left";
   "match.send": "match.applied";
   "queue.join": "queue.joined";
@@ -777,6 +831,7 @@ export interface AnswerTo {
   "leaderboard.top": "leaderboard.entries";
   "leaderboard.around": "leaderboard.entries";
   "leaderboard.friends": "leaderboard.entries";
+  "player.current": "player.places";
   "player.rename": "player.renamed";
   "player.find": "player.found";
   "relation.list": "relation.listed";
@@ -824,6 +879,8 @@ export interface Answers {
     frame_max?: number;
     /** The node's time, in Unix milliseconds, as in `session.pong`. Nodes of earlier versions do not send it. */
     now?: number;
+    /** 1 from a node that knows `password`, `match.abort`, `player.current`, and `resume` in `match.quick` and `queue.join`. Nodes of earlier versions do not send it. */
+    revision?: number;
     /** The answer to `datagrams`, if the node has `listen.datagrams`. */
     datagrams?: DatagramOffer;
   };
@@ -875,6 +932,8 @@ export interface Answers {
     /** `true` if the module has synced state; absent otherwise. */
     synced?: boolean;
   };
+  /** Answer to `match.abort`. The node has noted the abort. The answer to the join says whether it came in time. */
+  "match.aborting": Record<never, never>;
   /** Answer to `match.leave`. The seat is given up. */
   "match.left": {
     /** The match's id. */
@@ -1014,6 +1073,17 @@ export interface Answers {
     until?: number;
     /** The cursor for the next page of `leaderboard.top`. Absent on the last page. */
     cursor?: string;
+  };
+  /** Answer to `player.current`. Where the player is. Join a match to take its seat over. */
+  "player.places": {
+    /** The matches in which the player has a seat, connected or not, the newest first. */
+    seats: CurrentSeat[];
+    /** The matches in which the player's grace period has run out, and whose manifests let them come back. */
+    lapsed: CurrentSeat[];
+    /** The matches that a queue has formed, and that the player has not joined yet. */
+    reserved: ReservedSeat[];
+    /** The tickets that wait for a match. */
+    tickets: WaitingTicket[];
   };
   /** Answer to `player.rename`. The player has the name. */
   "player.renamed": {

@@ -552,7 +552,11 @@ export class Session implements SeatHost {
       seat.joined(joined);
     } else {
       this.#lastSeat += 1;
-      seat = new Seat(this, this.#lastSeat, joined, { role: message.role, ctx: message.ctx, ...(message.password && { password: message.password }) });
+      seat = new Seat(this, this.#lastSeat, joined, {
+        role: message.role,
+        ctx: message.ctx,
+        ...(message.password && { password: message.password }),
+      });
       this.#seats.set(seat.key, seat);
       if (!call) seat.leave(0);
     }

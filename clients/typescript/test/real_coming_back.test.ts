@@ -82,7 +82,10 @@ describe("coming back", REAL, () => {
     await eventually("her lapse", async () => (await next.current()).lapsed[0]?.match === id);
     const joins = (await joinsOf(await next.queue("teams"))).filter(({ name }) => name === "ana");
     const team = joins[0]?.team ?? Number.NaN;
-    assert.deepEqual(joins.map((join) => [join.match, join.team, join.previousSeat]), [undefined, seat, 3].map((previous) => [id, team, previous]));
+    assert.deepEqual(
+      joins.map((join) => [join.match, join.team, join.previousSeat]),
+      [undefined, seat, 3].map((previous) => [id, team, previous]),
+    );
     await assert.rejects((await page("cleo")).join(id), { code: "match.closed" });
   });
 

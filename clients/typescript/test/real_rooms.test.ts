@@ -18,17 +18,26 @@ describe("rooms", REAL, () => {
   const held = () => eventually("a request to the endpoint", () => waiting.shift());
   before(() => once(endpoint.listen(0, "127.0.0.1"), "listening"));
   after(() => endpoint.close());
-  const { nodes, page, folder } = lobby([{ name: "room", emptyMs: 600_000 }, { name: "patient", joinsAwait: "start" }], () => ({
-    ENDPOINTS__SLOW__URL: `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}/`,
-    ENDPOINTS__SLOW__PRIVATE: "true",
-    MODULES__ROOM__RECORD: "all",
-    MATCHES__EMPTY_AFTER: "4s",
-  }));
+  const { nodes, page, folder } = lobby(
+    [
+      { name: "room", emptyMs: 600_000 },
+      { name: "patient", joinsAwait: "start" },
+    ],
+    () => ({
+      ENDPOINTS__SLOW__URL: `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}/`,
+      ENDPOINTS__SLOW__PRIVATE: "true",
+      MODULES__ROOM__RECORD: "all",
+      MATCHES__EMPTY_AFTER: "4s",
+    }),
+  );
   const run = (...words: string[]) => execFileSync(BINARY, [...words, "--ops", nodes[0]?.ops ?? ""], { stdio: "pipe" }).toString();
 
   test("joins wait for the requests of `start`, and for its timers if the manifest says so", async () => {
     const ana = await page("ana");
-    for (const [module, params] of [["room", { reads: 50 }], ["patient", { sleeps: 1000 }]] as const) {
+    for (const [module, params] of [
+      ["room", { reads: 50 }],
+      ["patient", { sleeps: 1000 }],
+    ] as const) {
       const id = await ana.create(module, { params: { ...params, secret: "right" }, private: true });
       await assert.rejects(ana.join(id, "wrong"), { code: "match.refused", message: "not you" });
       await ana.join(id, "right");
@@ -38,7 +47,10 @@ describe("rooms", REAL, () => {
 
   test("a join that waits hears why `start` has refused or failed", async () => {
     const ana = await page("ana");
-    for (const [params, error] of [[{ refuses: "no such map" }, { message: "no such map" }], [{ fails: "a bug" }, { code: "module.invalid" }]] as const) {
+    for (const [params, error] of [
+      [{ refuses: "no such map" }, { message: "no such map" }],
+      [{ fails: "a bug" }, { code: "module.invalid" }],
+    ] as const) {
       const refused = assert.rejects(ana.join(await ana.create("room", { params: { ...params, waits: true } })), error);
       await sleep(1000);
       (await held()).end();
@@ -65,7 +77,10 @@ describe("rooms", REAL, () => {
       await ana.ping();
       response.end();
       await sleep(300);
-      assert.deepEqual((await joinsOf(await ben.quick("room", null, { label }))).map(({ name }) => name), ["ben"]);
+      assert.deepEqual(
+        (await joinsOf(await ben.quick("room", null, { label }))).map(({ name }) => name),
+        ["ben"],
+      );
     }
   });
 
@@ -81,7 +96,11 @@ describe("rooms", REAL, () => {
     const id = await ana.create("room", { password, name: "den", params: { label } });
     await ana.join(id, null, { password: password.normalize("NFD") });
     run("match", "move", id);
-    for (const [target, options, how] of [[id, {}, "needed"], ["den", { password: "guess" }, "wrong"], [id, { role: "spectator" }, "needed"]] as const) {
+    for (const [target, options, how] of [
+      [id, {}, "needed"],
+      ["den", { password: "guess" }, "wrong"],
+      [id, { role: "spectator" }, "needed"],
+    ] as const) {
       const error = await ben.join(target, null, options).catch((error) => error);
       assert.deepEqual([error.code, error.details?.password], ["match.refused", how]);
     }
@@ -92,13 +111,20 @@ describe("rooms", REAL, () => {
     assert.equal((await joinsOf(await (await ana.reload()).join(id))).length, 1);
 
     const { matches } = await ben.matches({ label });
-    assert.deepEqual(matches.map((one) => [one.match, one.locked, one.label]), [[id, true, { guarded: "true" }]]);
+    assert.deepEqual(
+      matches.map((one) => [one.match, one.locked, one.label]),
+      [[id, true, { guarded: "true" }]],
+    );
     const recording = join(folder, "den.recording");
     run("match", "export", id, "--out", recording);
     execFileSync(BINARY, ["match", "replay", recording], { stdio: "pipe" });
-    for (const shown of [JSON.stringify(matches), run("match", "show", id, "--json"), readFileSync(recording, "latin1")]) assert.doesNotMatch(shown, /argon2|hidden-caf/);
+    for (const shown of [JSON.stringify(matches), run("match", "show", id, "--json"), readFileSync(recording, "latin1")])
+      assert.doesNotMatch(shown, /argon2|hidden-caf/);
     const files = readdirSync(folder).map((name) => join(folder, name));
-    assert.deepEqual(files.filter((file) => statSync(file).isFile() && readFileSync(file).includes("hidden-caf")), []);
+    assert.deepEqual(
+      files.filter((file) => statSync(file).isFile() && readFileSync(file).includes("hidden-caf")),
+      [],
+    );
   });
 
   test("after too many guesses a player learns nothing, and their neighbour still enters", async () => {
