@@ -114,5 +114,6 @@ export function lobby(manifests: object[], settings: () => object) {
     await game.guest(name, { device });
     return game;
   }
-  return { nodes, page, folder };
+  const metrics = async (node: number) => (await fetch(`${nodes[node]?.ops}/metrics`)).text();
+  return { nodes, page, folder, metrics };
 }

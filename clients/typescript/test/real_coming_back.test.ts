@@ -5,7 +5,7 @@ import { describe, test } from "node:test";
 import { eventually, joinsOf, lobby, REAL } from "./lobby.js";
 
 describe("coming back", REAL, () => {
-  const { nodes, page } = lobby(
+  const { nodes, page, metrics } = lobby(
     [
       { name: "long", graceMs: 120_000 },
       { name: "brief", graceMs: 300, comeBack: true },
@@ -29,6 +29,7 @@ describe("coming back", REAL, () => {
     assert.deepEqual([seats, reserved, tickets], [[{ match: id, module: "long", role: "player" }], [], []]);
     const again = await ana.queue("pair");
     assert.deepEqual([again.id, again.seat, again.rejoined], [id, first.seat, true]);
+    assert.match(await metrics(0), /^rookery_seats_found_again_total 1$/m);
     await again.leave();
     assert.deepEqual((await ana.current()).seats, []);
   });

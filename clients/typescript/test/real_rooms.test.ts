@@ -18,7 +18,7 @@ describe("rooms", REAL, () => {
   const held = () => eventually("a request to the endpoint", () => waiting.shift());
   before(() => once(endpoint.listen(0, "127.0.0.1"), "listening"));
   after(() => endpoint.close());
-  const { nodes, page, folder } = lobby(
+  const { nodes, page, folder, metrics } = lobby(
     [
       { name: "room", emptyMs: 600_000 },
       { name: "patient", joinsAwait: "start" },
@@ -133,6 +133,7 @@ describe("rooms", REAL, () => {
     const guess = (password: string) => eve.join(id, null, { password }).catch((error) => error.message);
     const answers = await Promise.all(Array.from({ length: 14 }, (_, at) => guess(`${at}`)));
     assert.deepEqual(new Set(answers), new Set(["the password is wrong", "too many wrong passwords"]));
+    assert.match(await metrics(0), /^rookery_room_guesses_limited_total [1-9].*^rookery_room_passwords_wrong_total [1-9]/ms);
     await ana.join(id, null, { password: "right" });
   });
 

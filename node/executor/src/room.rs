@@ -157,7 +157,7 @@ pub struct Room {
     empty_after_ms: Option<u64>,
     waiting_joins: Vec<starting::WaitingJoin>,
     /// What [`Room::take_holds`] saw last: the next seat, how many people sat here, and whether the match was over.
-    holds_mark: Option<(Seat, u32, bool)>,
+    holds_mark: Option<(rookery_protocol::Seat, u32, bool)>,
     saving: Option<SaveSchedule>,
     /// None before the first save.
     save_mode: Option<Box<SaveMode>>,
