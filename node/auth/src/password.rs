@@ -22,13 +22,13 @@ use super::key::random;
 use super::name;
 use super::rates::rate_limit_key;
 
-/// The most hashes at a time. One takes about 30 ms of a core and 19 MiB.
+/// The most hashes at a time. One takes about 40 ms of a core and 19 MiB.
 const THREADS_MAX: usize = 4;
 
-/// The nice value of the threads. Each has a tenth of a match thread's claim to a processor.
-const NICE: i32 = 10;
+/// The nice value of the threads. Each gets a quarter of a contested processor, so that players can still sign in on a busy node.
+const NICE: i32 = 5;
 
-/// The most calls that wait: about what the threads get done within [`WAIT_MAX`].
+/// The most calls that wait: about what four threads get done within [`WAIT_MAX`].
 const WAITING_MAX: usize = 512;
 
 /// Clients give up after 8 s. A refusal must reach them before that, because they cannot repeat a registration that had no answer.

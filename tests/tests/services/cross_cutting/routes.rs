@@ -196,12 +196,19 @@ async fn call(method: &str, url: String, token: &str, body: Value) -> Answer {
     let called = tokio::task::spawn_blocking(move || {
         let config = ureq::Agent::config_builder().http_status_as_error(false).proxy(None);
         let agent = ureq::Agent::from(config.build());
-        let answer = match body {
-            Value::Null => agent.run(request.body(()).unwrap()),
-            body => agent.run(request.body(body.to_string()).unwrap()),
+        let request = request.body(()).unwrap();
+        let (answer, text) = loop {
+            let answer = match &body {
+                Value::Null => agent.run(request.clone()),
+                body => agent.run(request.clone().map(|()| body.to_string())),
+            };
+            let mut answer = answer.unwrap();
+            let text = String::from_utf8_lossy(&answer.body_mut().read_to_vec().unwrap()).into_owned();
+            // Passwords give way on a busy machine, and clients then try again.
+            if !text.contains("too many passwords wait") {
+                break (answer, text);
+            }
         };
-        let mut answer = answer.unwrap();
-        let text = String::from_utf8_lossy(&answer.body_mut().read_to_vec().unwrap()).into_owned();
         match answer.status().is_success() {
             true => Ok(text),
             false => Err(serde_json::from_str::<Value>(&text).unwrap()["code"]
