@@ -173,6 +173,7 @@ impl Player {
             "session.opened" => self.opened = push.clone(),
             "match.joined" | "match.moved" => (self.seat, self.sent) = (push["seat"].as_u64().unwrap(), 0),
             "match.players" | "match.waiting" | "match.ack" | "match.ended" | "match.data" => {}
+            "error" if push["message"] == "the match is over, and its record is not available yet" => {}
             _ => panic!("unexpected {push}"),
         }
         self.pushes.push(push);

@@ -6,11 +6,13 @@ use super::*;
 
 /// A match on node 0, with Ana on node 1 and Ben on node 2.
 async fn table(cluster: &TestCluster) -> (String, Player, Player) {
-    publish(cluster, SCRIPT).await;
+    let file = cluster.dir().join("match.ts");
+    std::fs::write(&file, SCRIPT).unwrap();
+    command(cluster, 0, &format!("module publish {} --no-compile", file.display())).await;
     let id = create_on(cluster, "table", 0).await;
+    pair(cluster, 0, &id).await;
     let ana = Player::join(cluster, 1, Encoding::Json, &id).await;
     let ben = Player::join(cluster, 2, Encoding::MsgPack, &id).await;
-    pair(cluster, 0, &id).await;
     (id, ana, ben)
 }
 
@@ -81,6 +83,15 @@ async fn a_join_waits_for_an_owner_that_ends_the_match_first() {
     ana.is_told_to_join_again(&cluster).await;
     ana.join_again().await;
     cluster.node_mut(0).cont();
+    // The row may take longer than a join waits for it.
+    let is_refused = |push: &Value| push["type"] == "error";
+    while !ana.has_ended() {
+        ana.read_until(|ana| ana.has_ended() || ana.pushes.iter().any(is_refused))
+            .await;
+        if ana.pushes.pop_if(|push| is_refused(push)).is_some() {
+            ana.join_again().await;
+        }
+    }
     ana.gets_the_last_view().await;
 }
 
