@@ -57,6 +57,7 @@ describe("coming back", REAL, () => {
     ana = await ana.reload();
     assert.notEqual((await ana.quick("mail")).id, letter.id);
     assert.notEqual((await ana.quick("long", null, search("other"))).id, first.id);
+    await (await page("ben")).quick("long", null, search("lobby"));
     assert.notEqual((await ana.quick("long", null, { ...search("lobby"), resume: false })).id, first.id);
     assert.equal((await ana.quick("long", null, search("lobby"))).id, first.id);
     assert.notEqual((await ana.quick("long", null, search("lobby"))).id, first.id);

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use rookery_protocol::peer::MatchHead;
 use rookery_protocol::peer::last_view::LastView;
-use rookery_protocol::{MatchId, PlayerId};
+use rookery_protocol::{MatchId, PlayerId, Seat};
 use rookery_runtime::matches::part::HostPart;
 
 /// A client needs up to 12.5 s to find its connection dead, and some more for the next.
@@ -29,6 +29,8 @@ pub struct EndedMatch {
     /// An encoded [`HostPart`].
     pub part: Bytes,
     pub grace_ms: u64,
+    /// The latest inputs that had no effect: seat, number and reason.
+    pub failed: Vec<(Seat, u64, &'static str)>,
 }
 
 /// The matches that have lately ended on a node.
@@ -48,7 +50,7 @@ impl LastViews {
         }
         self.last_kept_ms = Some(now_ms);
         let until_ms = now_ms + ended.grace_ms.max(KEPT_MS_MIN);
-        self.bytes += ended.part.len() + OVERHEAD;
+        self.bytes += ended.bytes();
         self.until_ms.insert(match_id, until_ms);
         self.matches.insert((until_ms, match_id), ended);
         while let Some(first) = self.matches.first_entry()
@@ -56,7 +58,7 @@ impl LastViews {
         {
             let ((_, match_id), dropped) = first.remove_entry();
             self.until_ms.remove(&match_id);
-            self.bytes -= dropped.part.len() + OVERHEAD;
+            self.bytes -= dropped.bytes();
         }
     }
 
@@ -66,7 +68,7 @@ impl LastViews {
         let Some(ended) = until_ms.and_then(|until_ms| self.matches.remove(&(until_ms, match_id))) else {
             return false;
         };
-        self.bytes -= ended.part.len() + OVERHEAD;
+        self.bytes -= ended.bytes();
         self.keep(now_ms, match_id, ended);
         true
     }
@@ -83,10 +85,15 @@ impl LastViews {
 }
 
 impl EndedMatch {
+    fn bytes(&self) -> usize {
+        self.part.len() + size_of_val(&*self.failed) + OVERHEAD
+    }
+
     /// What a player has missed after the output `since`. None if they had no seat at the end.
     pub fn view_of(self, player: PlayerId, since: u64) -> Option<LastView> {
         let part = HostPart::decode(&self.part).ok()?;
         let seat = part.seat_of(player).filter(|seat| !part.is_kicked(*seat))?;
+        let failed = self.failed.iter().filter(|(of, ..)| *of == seat);
         Some(LastView {
             head: self.head,
             seat,
@@ -96,6 +103,7 @@ impl EndedMatch {
             missed: part.missed_since(seat, since, u64::MAX),
             values: part.visible_values(seat),
             snapshot: part.state().map(|state| state.snapshot().into()),
+            failed: failed.map(|(_, n, reason)| (*n, (*reason).to_owned())).collect(),
         })
     }
 }
@@ -118,6 +126,7 @@ mod tests {
                 public: false,
             },
             part: vec![0; bytes].into(),
+            failed: Vec::new(),
             grace_ms,
         };
         let mut views = LastViews::default();

@@ -306,6 +306,7 @@ impl Room {
             head: MatchHead::clone(&self.head),
             part: self.game.encode_part(IncludeRing::Yes),
             grace_ms: self.grace_ms,
+            failed: self.failed_inputs.all(),
         })
     }
 

@@ -67,6 +67,7 @@ pub struct Hub {
     lookups: mpsc::Sender<MatchId>,
     /// Calls of `match.quick` that wait for a match.
     quick_queues: quick::QuickQueues,
+    last_view_turns: tokio::sync::Semaphore,
     renames: names::RecentRenames,
     guesses: Mutex<Guesses>,
     unsettled: Mutex<Unsettled>,
@@ -86,6 +87,7 @@ impl Hub {
             next_stream: AtomicU64::new(generation << 10),
             lookups,
             quick_queues: quick::QuickQueues::default(),
+            last_view_turns: tokio::sync::Semaphore::new(last_view::AT_ONCE),
             renames: names::RecentRenames::default(),
             guesses: Mutex::default(),
             unsettled: Mutex::default(),

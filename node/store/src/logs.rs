@@ -15,7 +15,7 @@ use super::{Store, StoreError};
 /// Lines of a match, and the spectator or refused player whose calls have logged them. That player's erasure deletes them.
 pub type LogRow = (MatchId, Option<PlayerId>, Vec<LogLine>);
 
-/// The most rows of one match. Their sizes are added up for each new one.
+/// The most rows of one match, and again of its visitors, who so displace none of its own. Their sizes are added up for each new one.
 const ROWS_MAX: u64 = 500;
 
 /// Each row `[match, last_us, bytes, lines, failure, visitor]`. Matches whose row is deleted already are skipped.
@@ -52,7 +52,7 @@ macro_rules! of_matches {
 const TRIM: Sql = of_matches!(
     "delete from match_logs where (match_id, last_us) in (select match_id, last_us from (
          select l.match_id, l.last_us, sum(l.bytes) over newest - l.bytes as newer, row_number() over newest as no from",
-    "window newest as (partition by l.match_id order by l.last_us desc)) as counted where newer >= $2 or no > $3)"
+    "window newest as (partition by l.match_id, l.visitor is null order by l.last_us desc)) as counted where newer >= $2 or no > $3)"
 );
 
 const LAST_FAILURES: Sql = of_matches!(

@@ -111,7 +111,7 @@ pub enum Request {
     /// reason `replaced`.
     ///
     /// Answered by `match.joined`. Refused with `match.not_found`, `match.closed`, `match.full`, `match.refused`, `match.too_many`,
-    /// `match.input_failed`, `forbidden`.
+    /// `match.input_failed`, `forbidden`, `rate_limited`.
     MatchJoin {
         /// The match's id, its name, or its room code in any letter case and with any spaces and dashes. A session may use the text that
         /// it joined by in `match.send` and `match.leave` too.
@@ -121,7 +121,8 @@ pub enum Request {
         /// The role to join in. Default: `player`.
         role: JoinRole,
         /// When rejoining, the highest `seq` without `key` that the client has received. Missed outputs follow the
-        /// answer, or `match.reset` if some are no longer kept. Default: none.
+        /// answer, or `match.reset` if some are no longer kept. If the match has just ended, a player who had a seat gets its last
+        /// state and then the end. Default: none.
         since: Option<u64>,
         /// The match's password, if it has one and the player has no seat in it. Without the right one the join is `match.refused`, and
         /// `details.password` is `needed` or `wrong`. Default: none.
@@ -144,7 +145,7 @@ pub enum Request {
     },
     /// Sends an input to the match logic. Without `id` there is no answer; `match.ack` acknowledges numbered inputs.
     ///
-    /// Answered by `match.applied`. Refused with `match.not_joined`, `match.input_failed`, `unavailable`.
+    /// Answered by `match.applied`. Refused with `match.not_joined`, `match.input_failed`, `rate_limited`, `unavailable`.
     MatchSend {
         /// The match's id, or the name that the session joined by.
         target: String,

@@ -39,7 +39,8 @@ pub struct FoundSeat {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeatSurvey {
     pub seats: Vec<FoundSeat>,
-    /// Seats that were taken so lately that the database may not have them. They may have been left since.
+    /// Seats of the node's sessions, and those that were taken so lately that the database may not have them.
+    /// They may have been left since.
     pub recent: Vec<(PlayerId, MatchId)>,
     /// Matches may be between two owners, so that nobody has answered for them.
     pub is_partial: bool,

@@ -30,6 +30,7 @@ pub(super) const MAIL_BEFORE_END_MS: u64 = 60_000;
 pub(super) struct FreedSeat {
     seat: Seat,
     player: Option<PlayerId>,
+    is_spectator: bool,
     last_n: u64,
 }
 
@@ -45,6 +46,7 @@ impl Room {
                     Some(FreedSeat {
                         seat: *seat,
                         player,
+                        is_spectator: seated.is_some_and(|seated| seated.role == Role::Spectator),
                         last_n,
                     }),
                     None,
@@ -136,7 +138,11 @@ impl Room {
             }
             self.note_failure(now_ms, out);
         }
-        self.mark_visitors_lines(first_line, out);
+        self.mark_visitors_lines(
+            first_line,
+            left.and_then(|left| left.player.filter(|_| left.is_spectator)),
+            out,
+        );
         let ending = self.applied.ended.take();
         let match_end = match (&self.applied.given_up, ending.clone()) {
             (Some(given_up), _) => Some(MatchEnd::Failed {

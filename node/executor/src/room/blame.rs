@@ -9,14 +9,16 @@
 mod causes;
 mod debts;
 
+use rookery_protocol::client::Role;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::UpgradeState;
 use rookery_protocol::{PlayerId, Seat};
 use rookery_runtime::matches::event::{Amendment, Event};
 
 use self::causes::Causes;
+pub(super) use self::causes::actor_of;
 use self::debts::{Debt, Debts};
-use super::{Room, RoomEffect};
+use super::{INPUT_SLOWED, Room, RoomEffect};
 
 /// The reason with which a player is removed.
 const REMOVED: &str = "failing_inputs";
@@ -34,6 +36,10 @@ impl Room {
         let Some(player) = (self.blame.causes.note(applied, part, leaver)).filter(|_| self.game.is_running()) else {
             return false;
         };
+        // A pause would keep from the watch the failures that it counts.
+        if matches!(self.upgrade_state(), Some(UpgradeState::Watched)) {
+            return false;
+        }
         let traps_max = part.start().limits.traps_max;
         let Some(debt) = self.blame.debts.charge(now_ms, player, applied.cost, traps_max) else {
             return false;
@@ -92,7 +98,11 @@ impl Room {
         let waits =
             self.blame.debts.of(now_ms, player)?.is_for_connecting || self.game.part().seat_of(player).is_none();
         let message = "the match logic has failed too often on this player's joins or inputs";
-        waits.then(|| Refusal::new(ErrorCode::RateLimited, message).with("retry_ms", pause_ms))
+        waits.then(|| {
+            Refusal::new(ErrorCode::RateLimited, message)
+                .with("retry_ms", pause_ms)
+                .with("reason", INPUT_SLOWED)
+        })
     }
 
     fn slowed_for_ms(&self, now_ms: u64, player: PlayerId) -> Option<u64> {
@@ -100,26 +110,34 @@ impl Room {
         (pause_ms > 0 && !self.is_like_everybody(now_ms, player, |debt| debt.was_slowed)).then_some(pause_ms)
     }
 
-    /// Whether this player has a seat, and all others have such a debt.
+    /// Whether this player has a seat, and all other players have such a debt. One who plays alone must also have the match to themselves.
     fn is_like_everybody(&self, now_ms: u64, player: PlayerId, is_such: impl Fn(&Debt) -> bool) -> bool {
-        self.game.part().seat_of(player).is_some()
-            && (self.others_debts(now_ms, player)).all(|debt| debt.is_some_and(&is_such))
-    }
-
-    /// Whether the manifest asks for it, and neither an upgrade nor the failures of the others point to the module.
-    fn may_remove(&self, now_ms: u64, player: PlayerId) -> bool {
-        let upgrade = self.upgraded.as_ref().map(|upgraded| &upgraded.last.state);
-        self.game.module().manifest().removes_failing_players()
-            && !matches!(upgrade, Some(UpgradeState::Watched | UpgradeState::Stuck))
-            && 2 * self.others_debts(now_ms, player).flatten().count() < self.others_debts(now_ms, player).count()
-    }
-
-    /// The debt of each other person who has a seat or a reservation.
-    fn others_debts(&self, now_ms: u64, player: PlayerId) -> impl Iterator<Item = Option<&Debt>> {
-        let part = self.game.part();
-        (part.seats().filter_map(|(_, seated)| seated.player))
+        let (part, manifest) = (self.game.part(), self.game.module().manifest());
+        let playing = part.seats().filter(|(_, seated)| seated.role == Role::Player);
+        let mut others = (playing.filter_map(|(_, seated)| seated.player))
             .chain(part.reservations().iter().map(|invitee| invitee.player))
-            .filter(move |other| *other != player)
-            .map(move |other| self.blame.debts.of(now_ms, other))
+            .filter(|other| *other != player)
+            .peekable();
+        let is_shared = part.human_count() > 1
+            || manifest.empty_ms().is_some()
+            || manifest.comes_back() && !part.lapsed().is_empty();
+        part.seat_of(player).is_some()
+            && (others.peek().is_some() || !is_shared)
+            && others.all(|other| self.blame.debts.of(now_ms, other).is_some_and(&is_such))
+    }
+
+    /// Whether the manifest asks for it, and neither a failed rollback nor the failures of the other connected players point to the module.
+    fn may_remove(&self, now_ms: u64, player: PlayerId) -> bool {
+        let (failing, healthy): (Vec<_>, Vec<_>) = (self.game.part().seats())
+            .filter(|(_, seated)| seated.role == Role::Player && seated.away_since_ms.is_none())
+            .filter_map(|(_, seated)| seated.player.filter(|other| *other != player))
+            .partition(|other| self.blame.debts.of(now_ms, *other).is_some());
+        self.game.module().manifest().removes_failing_players()
+            && !matches!(self.upgrade_state(), Some(UpgradeState::Stuck))
+            && failing.len() < healthy.len()
+    }
+
+    fn upgrade_state(&self) -> Option<&UpgradeState> {
+        self.upgraded.as_ref().map(|upgraded| &upgraded.last.state)
     }
 }

@@ -38,6 +38,12 @@ impl FailedInputs {
         failed.push_back((n, reason));
     }
 
+    pub(super) fn all(&self) -> Vec<(Seat, u64, &'static str)> {
+        (self.0.iter())
+            .flat_map(|(seat, failed)| failed.iter().map(|(n, reason)| (*seat, *n, *reason)))
+            .collect()
+    }
+
     pub(super) fn items(&self, seat: Seat) -> impl Iterator<Item = Item> {
         self.0
             .get(&seat)

@@ -7,14 +7,16 @@ use rookery_protocol::PlayerId;
 use rookery_protocol::client::Role;
 use rookery_runtime::matches::event::Outcome;
 
+use super::blame::actor_of;
 use super::{Room, RoomEffect};
 
 impl Room {
     /// Marks the last event's lines and its failure, which are among the effects from `first` on, if the event was a visitor's.
-    pub(super) fn mark_visitors_lines(&self, first: usize, out: &mut Vec<RoomEffect>) {
+    /// `leaver` is the spectator whose seat it has freed.
+    pub(super) fn mark_visitors_lines(&self, first: usize, leaver: Option<PlayerId>, out: &mut Vec<RoomEffect>) {
         let is_line = |effect: &RoomEffect| matches!(effect, RoomEffect::Log { .. } | RoomEffect::Failure(_));
         if out[first..].iter().any(is_line)
-            && let Some(visitor) = self.visitor()
+            && let Some(visitor) = leaver.or_else(|| self.visitor())
         {
             out.insert(first, RoomEffect::LogFor(Some(visitor)));
             out.push(RoomEffect::LogFor(None));
@@ -26,7 +28,8 @@ impl Room {
         if let Some((player, _, role)) = record.event.joiner() {
             return (role == Role::Spectator || record.outcome != Outcome::Applied).then_some(player);
         }
-        let sender = self.game.part().seat(record.event.input()?.0)?;
+        let part = self.game.part();
+        let sender = part.seat(part.seat_of(actor_of(&record.event, part)?)?)?;
         sender.player.filter(|_| sender.role == Role::Spectator)
     }
 }

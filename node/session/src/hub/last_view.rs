@@ -35,6 +35,9 @@ pub(crate) struct Missed {
     pub(crate) since: u64,
 }
 
+/// How many seats of links fetch their views at once. The owner decodes the whole match for each.
+pub(super) const AT_ONCE: usize = 64;
+
 impl Hub {
     /// Queues what a session has missed, and the match's end. None, and nothing is queued, if nothing is kept for the player or
     /// `is_wanted` refuses: that is told whether the match has synced state. The caller bounds the wait.
@@ -92,6 +95,7 @@ impl Hub {
         let missed = Missed { target, player, since };
         self.context().spawn(async move {
             let fetching = async {
+                let _turn = hub.last_view_turns.acquire().await;
                 if let Some(view) = hub.last_view(&owner, missed).await {
                     return Some(view);
                 }

@@ -17,6 +17,7 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 use rookery_boxed::boxed;
 use rookery_cluster::facts::{is_before_0_4, region_of};
+use rookery_executor::room::INPUT_SLOWED;
 use rookery_gossip::Member;
 use rookery_hosting::create::CreateRequest;
 use rookery_hosting::list::LIST_MAX;
@@ -85,6 +86,8 @@ struct QueuedCall {
     params: Payload,
     /// Matches that refused the player for lack of room.
     tried: HashSet<MatchId>,
+    /// Matches in which the player has a seat that the call does not lead back to.
+    seated: Vec<MatchId>,
     answer: oneshot::Sender<Assignment>,
 }
 
@@ -158,7 +161,7 @@ impl Hub {
             label: request.label,
         });
         let until = Instant::now() + SEARCH_WITHIN;
-        let (mut tried, mut unusable) = (HashSet::new(), 0);
+        let (mut tried, mut seated, mut unusable) = (HashSet::new(), Vec::new(), 0);
         while unusable < UNUSABLE_MATCHES_MAX && Instant::now() < until {
             let (answer, answered) = oneshot::channel();
             let call = QueuedCall {
@@ -167,6 +170,7 @@ impl Hub {
                 session: Arc::clone(session),
                 params: request.params.clone(),
                 tried: tried.clone(),
+                seated: seated.clone(),
                 answer,
             };
             self.enqueue(&criteria, call);
@@ -185,6 +189,7 @@ impl Hub {
                                 .is_some_and(|label| criteria.label.iter().all(|pair| label.contains(pair)))
                     };
                     let Some(back) = Session::way_back(&seats, &held, fits) else {
+                        seated = seats.iter().map(|seat| seat.target).collect();
                         continue;
                     };
                     match self.try_join(session, id, back, &options).await {
@@ -314,7 +319,9 @@ impl Hub {
                 return group.into_iter().for_each(refuse);
             };
             // Only its owner knows whether it has room. It may be missing in a list because it is new.
-            let is_tried = group.iter().any(|call| call.tried.contains(&existing));
+            let is_tried = group
+                .iter()
+                .any(|call| call.tried.contains(&existing) || call.seated.contains(&existing));
             if !is_tried && !new_match.abandoned.contains(&existing) && !self.is_stranded(existing).await {
                 return send_group(group, existing, false);
             }
@@ -471,12 +478,16 @@ fn existing(refusal: &Refusal) -> Option<MatchId> {
     refusal.details.get("quick")?.as_str()?.parse().ok()
 }
 
-/// Whether the match had no room for the player, so that another one may be tried.
+/// Whether the match had no room for the player or has shut them out, so that another one may be tried.
 fn has_no_room(refusal: &Refusal) -> bool {
     matches!(
         refusal.code,
         ErrorCode::MatchFull | ErrorCode::MatchClosed | ErrorCode::MatchNotFound
-    )
+    ) || refusal.code == ErrorCode::RateLimited
+        && refusal
+            .details
+            .get("reason")
+            .is_some_and(|reason| reason == INPUT_SLOWED)
 }
 
 /// Whether another player may be able to create the match: the refusal is about the parameters of this one, or about

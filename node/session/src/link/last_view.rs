@@ -36,6 +36,9 @@ impl<L: Listener> EndingSeat<L> {
     pub(crate) fn end(self, view: Option<&LastView>) {
         let (match_id, mut local) = (self.match_id, self.local);
         if let Some(view) = view.filter(|view| view.seat == self.seat) {
+            for (n, reason) in &view.failed {
+                local.input_failed(*n, None, reason);
+            }
             if view.n > local.inputs.acked() {
                 local.ack = Some((view.n, view.seq, 0));
                 for input in local.inputs.acknowledge(view.n) {

@@ -55,7 +55,7 @@ impl Causes {
     }
 }
 
-fn actor_of(event: &Event, part: &HostPart) -> Option<PlayerId> {
+pub(in crate::room) fn actor_of(event: &Event, part: &HostPart) -> Option<PlayerId> {
     match event {
         Event::Join { occupant, .. } => Some(occupant.player),
         Event::Arrive { traveller, .. } | Event::Return { traveller } => Some(traveller.player),

@@ -161,6 +161,38 @@ fn a_match_in_which_everybody_fails_ends_and_removes_nobody() {
 }
 
 #[test]
+fn a_lone_visitor_neither_ends_a_room_that_stays_nor_is_removed() {
+    let mut played = Played::of(&compiled(&removing().extra("empty-ms", "3600000")));
+    played.send(&"!".repeat(100));
+    played.advance(10);
+    assert_eq!(
+        (played.room.match_end(), played.room.game().part().human_count()),
+        (None, 1)
+    );
+}
+
+#[test]
+fn a_player_who_is_away_is_no_proof_that_the_module_works() {
+    let mut played = pair(&removing());
+    played.room.mark_away(0, 2, &mut played.out);
+    played.send(&"!".repeat(11));
+    assert_eq!(played.room.take_counts().players_removed, 0);
+}
+
+#[test]
+fn a_last_view_names_the_inputs_that_failed() {
+    let mut played = pair(&guest());
+    played.send(".!.");
+    let view = played
+        .room
+        .for_returning_players()
+        .unwrap()
+        .view_of(player(1), 0)
+        .unwrap();
+    assert_eq!((view.n, view.failed), (3, vec![(2, "trap".to_owned())]));
+}
+
+#[test]
 fn a_manifest_has_the_sender_removed_for_a_minute() {
     let mut played = pair(&removing());
     played.send(&"!".repeat(11));

@@ -12,6 +12,7 @@ use rookery_runtime::wasm::Manifest;
 use rookery_store::{MatchRow, MatchStatus, StoreError};
 
 use super::Hub;
+use crate::link::refusals::over;
 
 /// Players are told of the end a moment before the match's row has it. The row is read this often, with this pause.
 const LOOKS: usize = 4;
@@ -120,7 +121,11 @@ impl Hub {
     pub async fn with_ending(&self, match_id: MatchId, player: PlayerId, refusal: Refusal) -> Refusal {
         match self.final_row(match_id).await {
             Ok(Some(row)) => match self.ending(&row, player).await {
-                Ok(ending) => ending.refusal(),
+                // The message may have the reason for which `start` has refused.
+                Ok(ending) => Refusal {
+                    message: over(row.status, &row.outcome.unwrap_or_default()).message,
+                    ..ending.refusal()
+                },
                 Err(_) => Unrecorded.into(),
             },
             Ok(None) => refusal,
