@@ -14,6 +14,8 @@ use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use crate::error::{Code, Error};
 
 const ANSWER: Duration = Duration::from_secs(8);
+/// A password waits its turn in the node's queue.
+const PASSWORD: Duration = Duration::from_secs(30);
 /// An export has all that a player has stored, which the default limits let be 32 MB.
 const EXPORT: Duration = Duration::from_secs(120);
 const ANSWER_MAX: u64 = 128 << 20;
@@ -163,6 +165,10 @@ async fn post_once(
         for place in places {
             match post_to(&format!("{place}/v1/auth/{call}"), &body, access_token.as_deref()) {
                 Ok((200..300, answer)) => return Ok(answer),
+                // A balancer answered in the node's place, and the node may have taken the name.
+                Ok((status @ 500.., answer)) if call == "register" && !answer["code"].is_string() => {
+                    return Err(Error::new(Code::Network, format!("no node answers: HTTP {status}")));
+                }
                 Ok((status, answer)) => {
                     failure = refusal(status, &answer);
                     if status < 500 {
@@ -197,9 +203,19 @@ fn refusal(status: u16, answer: &Value) -> Error {
     )
 }
 
+fn time_limit(url: &str, body: &Value) -> Duration {
+    if url.ends_with("/export") {
+        EXPORT
+    } else if body.get("password").is_some() {
+        PASSWORD
+    } else {
+        ANSWER
+    }
+}
+
 fn post_to(url: &str, body: &Value, access_token: Option<&str>) -> Result<(u16, Value), ureq::Error> {
     let agent = if url.starts_with("https:") { &HTTPS } else { &HTTP };
-    let within = if url.ends_with("/export") { EXPORT } else { ANSWER };
+    let within = time_limit(url, body);
     let mut request = agent.post(url).config().timeout_global(Some(within)).build();
     if let Some(token) = access_token {
         request = request.header("authorization", format!("Bearer {token}"));
@@ -230,4 +246,15 @@ fn agent(tls: TlsConfig) -> ureq::Agent {
         .tls_config(tls)
         .http_status_as_error(false);
     config.build().new_agent()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_call_with_a_password_has_30_seconds() {
+        assert_eq!(time_limit("/v1/auth/login", &json!({"password": "x"})).as_secs(), 30);
+        assert_eq!(time_limit("/v1/auth/guest", &json!({"name": "Ana"})).as_secs(), 8);
+    }
 }

@@ -8,6 +8,7 @@ using System.Collections.Generic;
 using System.Globalization;
 using System.IO;
 using System.Linq;
+using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
@@ -38,6 +39,8 @@ namespace Rookery.Transports
                 Stream stream = new NetworkStream(socket, ownsSocket: true);
                 if (uri.Scheme is "https" or "wss")
                 {
+                    // Mono's web requests obey this global callback, and its SslStream does not.
+                    if (Dialer.IsMono && uri.Scheme == "https") trust ??= ServicePointManager.ServerCertificateValidationCallback;
                     var secured = new SslStream(stream, leaveInnerStreamOpen: false, trust);
                     await secured.AuthenticateAsClientAsync(uri.IdnHost).ConfigureAwait(false);
                     stream = secured;

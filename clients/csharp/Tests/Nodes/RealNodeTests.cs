@@ -147,6 +147,23 @@ export default class {
         }
 
         [Test]
+        public static void AccountCallsObeyMonosGlobalCheckOfCertificates()
+        {
+            using var certificate = new Certificate();
+            using var cluster = new Cluster(new ClusterOptions { Certificate = certificate });
+            System.Net.ServicePointManager.ServerCertificateValidationCallback = (_, shown, _, _) => shown?.Subject == "CN=localhost";
+            try
+            {
+                var refusal = cluster.Refusal(cluster.Client().LoginAsync("Ana", "a long password"));
+                Check.Equal(Type.GetType("Mono.Runtime") is null ? "network" : "unauthenticated", refusal.Code);
+            }
+            finally
+            {
+                System.Net.ServicePointManager.ServerCertificateValidationCallback = null;
+            }
+        }
+
+        [Test]
         public static void AShortPause() => Pause(2);
 
         [Test(OnlyByName = true)]

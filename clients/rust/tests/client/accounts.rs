@@ -147,3 +147,10 @@ async fn an_account_call_is_repeated_when_the_node_says_so_for_a_minute_at_most(
         assert_eq!(server.heard.lock().unwrap().accounts.len(), calls, "{password}");
     }
 }
+
+#[tokio::test]
+async fn a_registration_that_a_balancer_answers_has_an_unknown_outcome() {
+    let server = Server::start(opens).await;
+    let answer = Rookery::connect(server.url()).register("Ana", "balanced").await;
+    assert_eq!(answer.unwrap_err().code, Code::Network);
+}

@@ -133,6 +133,8 @@ async fn account(mut stream: TcpStream, heard: Arc<Mutex<Heard>>) {
     } else if body.contains("overrun") || body.contains("crowded") && count < 3 {
         let refusal = json!({"code": "rate_limited", "message": "no", "details": {"retry_ms": 25_000}});
         ("429 Too Many Requests", refusal)
+    } else if body.contains("balanced") {
+        ("504 Gateway Timeout", json!("<html>Gateway Timeout</html>"))
     } else if body.contains("forged") {
         let refusal = json!({"code": "unauthenticated", "message": "no", "details": {"provider": "steam"}});
         ("401 Unauthorized", refusal)
@@ -150,7 +152,7 @@ async fn account(mut stream: TcpStream, heard: Arc<Mutex<Heard>>) {
             json!({"player": "p", "access_token": token, "refresh_token": "again", "expires_in": 3600}),
         )
     };
-    let answer = answer.to_string();
+    let answer = answer.as_str().map_or_else(|| answer.to_string(), str::to_owned);
     let head = format!(
         "HTTP/1.1 {status}\r\ncontent-type: application/json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n",
         answer.len()
