@@ -206,9 +206,11 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
         this.#sit(event.joined);
         this.state.clear();
         return this.emit("moved");
-      case "over":
+      case "over": {
         this.isOver = true;
-        return this.emit("over", event.why, event.why === "refused" ? errorOf(event.result as Reason) : event.result);
+        const refusal = event.result as Reason;
+        return this.emit("over", event.why, event.why === "refused" ? { ...refusal, message: errorOf(refusal).message } : event.result);
+      }
     }
   }
 

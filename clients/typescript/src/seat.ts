@@ -187,6 +187,11 @@ export class Seat {
   /** A session is open again, and this is what it says of the match. */
   resume(found: ResumedMatch | GoneMatch | undefined): void {
     if (found && "seat" in found) {
+      // The answer to the join that gave this seat was lost.
+      if (found.seat !== this.#seat) {
+        this.#abandon();
+        return this.#join(this.match);
+      }
       this.#codec = found.codec;
       this.#sit(found.seat, found.n);
     } else if (found?.why === "ended" || found?.why === "failed" || found?.why === "lost") {

@@ -315,3 +315,15 @@ test("after the grace period the seat joins again with its password, and is rese
   talk.push({ type: "match.reset", match: "m", seq: 20, n: 0 });
   assert.deepEqual(talk.heard, ["seated", "reset", "reset"]);
 });
+
+test("a resume that names another seat is followed by a join, and the open inputs stay behind", () => {
+  const talk = Conversation.seated();
+  const call = talk.send("a");
+  talk.push({ type: "match.kicked", match: "m", seq: 11, reason: "restored" });
+  talk.cut();
+  talk.open({ ...HELD, matches: [{ ...HELD.matches[0], seat: 4 }] });
+  assert.deepEqual([kinds(talk), talk.results.get(call)], [["match.join"], "connection_lost"]);
+  talk.answer("match.join", { ...JOINED, seat: 4, rejoined: true });
+  talk.send("b");
+  assert.deepEqual([talk.heard.slice(-2), numbers(talk)], [["seated", "reset"], [1]]);
+});

@@ -194,7 +194,7 @@ export class Stage<S = Race> {
       const matches = asked.resume?.matches[this.id] === undefined ? [] : [this.#joined()];
       answer({ type: "session.opened", nodes: [], resume_token: "r", matches, gone: [], heartbeat_ms: 15_000, frame_max: 4096, now: 0 });
       if (matches.length) this.begin();
-    } else if (asked.type === "match.quick") {
+    } else if (asked.type === "match.quick" || asked.type === "match.join") {
       answer(this.#joined());
       this.begin();
     } else if (asked.type === "match.send") {

@@ -219,3 +219,27 @@ test("a synced state and its prediction work behind any proxy", async () => {
   prediction.advance(stage.clock.now, () => 1);
   assert.deepEqual([synced.state, prediction.row?.hp], [stage.state, 1]);
 });
+
+for (const how of ["predict", "predictRows"]) {
+  test(`${how} replays inputs on a frozen struct that has the server's values`, async () => {
+    const ship = { x: 0, vel: { x: 1 } };
+    const stage = new Stage<{ ships: Map<number, typeof ship> }>();
+    stage.schema = { tables: [{ key: "none" }, { parent: 0, path: ["ships"], key: "seat", fields: [int("x"), int("vel", "x")] }] };
+    stage.state = { ships: new Map([[1, ship]]) };
+    const synced = await stage.world();
+    const places: number[] = [];
+    const fly = (own: typeof ship, speed: number) => {
+      own.vel.x = speed;
+      own.x += own.vel.x;
+      places.push(own.x);
+    };
+    const prediction =
+      how === "predict"
+        ? synced.predict("ships", 1, fly)
+        : synced.predictRows(["ships"], ({ ships }, speed: number) => fly(ships.get(1) as typeof ship, speed));
+    for (const now of [0, 50, 100]) prediction.advance(now, () => 1);
+    freezeAll("row" in prediction ? prediction.row : prediction.state);
+    await stage.tick();
+    assert.deepEqual([stage.uncaught, places], [[], [1, 2, 3, 1, 2, 3]]);
+  });
+}

@@ -118,7 +118,13 @@ namespace Rookery.Machine
         public void Resume(Json found)
         {
             var (why, to) = (found["why"].AsString(), found["to"].AsString());
-            if (!found["seat"].IsAbsent)
+            if (!found["seat"].IsAbsent && found["seat"].AsLong() != number)
+            {
+                // The answer to the join that gave this seat was lost.
+                Abandon();
+                Join(Match);
+            }
+            else if (!found["seat"].IsAbsent)
             {
                 codec = found["codec"].AsString();
                 Sit(found["seat"].AsLong(), found["n"].AsLong());

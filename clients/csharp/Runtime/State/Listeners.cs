@@ -18,6 +18,9 @@ namespace Rookery.State
         public Action<Row, Row>? Change { get; set; }
         public Action<Row>? Remove { get; set; }
 
+        /// <summary>Whether the handlers pick the row of the player's seat.</summary>
+        public bool IsOwn { get; set; }
+
         /// <summary>None once it is disposed.</summary>
         public Listeners? Owner { get; set; }
 
@@ -55,12 +58,23 @@ namespace Rookery.State
         {
             listener.Owner = this;
             all = all.Append(listener).ToArray();
+            CallForPresent(listener, entities);
+            return listener;
+        }
+
+        /// <summary>The player has another seat, whose row may be there already.</summary>
+        public void Reseat(List<Entity> entities)
+        {
+            foreach (var listener in all.Where(listener => listener.IsOwn)) CallForPresent(listener, entities);
+        }
+
+        private void CallForPresent(Listener listener, List<Entity> entities)
+        {
             foreach (var entity in entities)
             {
                 if (entity.Live is { } row && listener.IsFor(row)) Call(listener, ChangeKind.Add, row);
             }
             if (IsForField(listener) && tree.Root.HasUnder(listener.Name)) Call(listener, ChangeKind.Add, tree.Root);
-            return listener;
         }
 
         public void Remove(Listener listener)

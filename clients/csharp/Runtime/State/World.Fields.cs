@@ -35,10 +35,13 @@ namespace Rookery.State
             where TKey : notnull
         {
             if (changed is null) throw new ArgumentNullException(nameof(changed));
-            return OnField(map, field, (other, value, before) =>
+            var isOwn = map.Collection.Owner == Root && map.ToKey(key) == host.Seat;
+            var listener = (Listener)OnField(map, field, (other, value, before) =>
             {
-                if (IsSame(other, key)) changed(value, before);
+                if (isOwn ? map.ToKey(other) == host.Seat : IsSame(other, key)) changed(value, before);
             });
+            listener.IsOwn = isOwn;
+            return listener;
         }
 
         private protected IDisposable OnRootField<TState, T>(Func<Row, TState> wrap, Func<TState, T> field, Action<T, T?> changed)

@@ -164,6 +164,7 @@ namespace Rookery.State
                 predictor.Clear();
                 predictor.Reconcile();
             }
+            listeners.Reseat(mirror.All());
         }
 
         internal void OnMoved()

@@ -84,6 +84,24 @@ namespace Rookery.Tests.Synced
         }
 
         [Test]
+        public static void AFieldsHandlerFollowsThePlayersSeat()
+        {
+            var (stage, log) = (new Stage(), new List<int>());
+            var world = stage.Sync();
+            var own = world.OnField(world.State.Cars, 1, car => car.Hp, (hp, _) => log.Add((int)hp));
+            stage.State = Stage.Parse("{'cars':{'2':{'hp':7}}}");
+            stage.Begin();
+            stage.Seat = 2;
+            world.OnReseated();
+            (stage.Id, stage.Seat, stage.State) = ("b".PadLeft(26, '0'), 5, Stage.Parse("{'cars':{'1':{'hp':1},'5':{'hp':9}}}"));
+            world.OnMoved();
+            stage.Begin();
+            own.Dispose();
+            world.OnReseated();
+            Check.Equal("0 7 9", string.Join(" ", log));
+        }
+
+        [Test]
         public static void AStructInAListStaysTheSameRowAndTakesItsListsAlong()
         {
             var stage = new Stage { State = Stage.Parse("{'piles':[{'id':1,'cards':[1,2]},{'id':2,'cards':[3]},{'id':3}]}") };

@@ -245,7 +245,12 @@ impl Seat {
     pub(super) fn resume(&mut self, found: &Message, wire: &mut Wire) {
         self.codec = read_codec(found.text("codec"));
         let (number, n) = (found.number("seat"), found.number("n"));
-        self.sit(number.unwrap_or_default(), n.unwrap_or_default(), wire);
+        // The answer to the join that gave this seat was lost.
+        if number.unwrap_or_default() != self.number {
+            self.inputs.abandon(wire);
+            return self.join(&self.target.clone(), wire);
+        }
+        self.sit(self.number, n.unwrap_or_default(), wire);
         if self.is_behind && self.leaving.is_none() {
             self.join(&self.target.clone(), wire);
         }

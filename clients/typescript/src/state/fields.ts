@@ -6,11 +6,11 @@ import type { Blanks } from "./tree.js";
 import type { FieldHandler, Key, TableHandlers } from "./types.js";
 import { has, isCollection, isSame, isStruct, readPath, snapshot } from "./values.js";
 
-/** Returns handlers that call `changed` for the field of every row, or of those with the key `only`. */
-export function fieldHandlers(field: string, only: Key, changed: FieldHandler<unknown>): TableHandlers<unknown> {
+/** Returns handlers that call `changed` for the field of each row whose key `isWanted`. */
+export function fieldHandlers(field: string, isWanted: (key: Key) => boolean, changed: FieldHandler<unknown>): TableHandlers<unknown> {
   const path = field.split(".");
   const change = (row: unknown, key: Key, rowBefore: unknown, parents: Key[]) => {
-    if (only !== undefined && key !== only) return;
+    if (!isWanted(key)) return;
     const [value, before] = [readPath(row, path), readPath(rowBefore, path)];
     if (!isSame(value, before)) changed(snapshot(value), before, key, parents);
   };

@@ -14,6 +14,8 @@ interface Listener {
   readonly handlers: TableHandlers<unknown>;
   /** Whether the handlers follow the items of a list, or its indexes. */
   readonly by: "item" | "index";
+  /** Whether the handlers pick the row of the player's seat. */
+  readonly isOwn: boolean;
 }
 
 /** Calls a function of the application. A fault in it shows like any other that nobody caught, and keeps nothing else from happening. */
@@ -33,13 +35,22 @@ export class Listeners {
   constructor(private readonly tree: Tree) {}
 
   /** Adds handlers, and runs `add` for what is there. */
-  add(name: string, handlers: TableHandlers<unknown>, by: Listener["by"] = "item"): () => void {
-    const listener = { name, path: name ? name.split(".") : [], handlers, by };
+  add(name: string, handlers: TableHandlers<unknown>, by: Listener["by"] = "item", isOwn = false): () => void {
+    const listener = { name, path: name ? name.split(".") : [], handlers, by, isOwn };
     this.#all.add(listener);
+    this.#callForPresent(listener);
+    return () => void this.#all.delete(listener);
+  }
+
+  /** The player has another seat, whose row may be there already. */
+  reseat(): void {
+    for (const listener of Array.from(this.#all)) if (listener.isOwn) this.#callForPresent(listener);
+  }
+
+  #callForPresent(listener: Listener): void {
     const slots = Array.from(this.tree.slots.values());
     for (const slot of slots) if (isOf(slot.table, listener)) this.#call(listener, "add", slot);
     if (slots[0]) this.#callForField(listener, slots[0].table, undefined, "add");
-    return () => void this.#all.delete(listener);
   }
 
   clear(): void {

@@ -50,7 +50,7 @@ export function rowScope(table: Table): Scope {
   const part = { name: table.name, table, leaves: leavesOf(table, []), owns: () => true };
   return {
     parts: [part],
-    copy: (truth, last) => assignStructs(last ?? {}, snapshot(truth)),
+    copy: (truth, last) => assignStructs(thaw(last ?? {}), snapshot(truth)),
     thaw,
     round: (row) => roundRow(table, row),
     bodies: (row) => new Map([["", { part, key: undefined, row, entity: undefined }]]),

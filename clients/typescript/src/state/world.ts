@@ -13,7 +13,7 @@ import { type Change, type Entity, Mirror } from "./mirror.js";
 import { Past } from "./past.js";
 import { type Prediction, Predictor, type PredictorHost, type RowsPrediction } from "./predictor.js";
 import type { Channel, Receiver } from "./receiver.js";
-import type { Layout, SchemaJson } from "./schema.js";
+import type { Layout, SchemaJson, Table } from "./schema.js";
 import { needKey, partOf, rowScope, type Scope, stateScope } from "./scope.js";
 import { type Drawing, Screen } from "./screen.js";
 import { ShownListeners } from "./shown.js";
@@ -91,9 +91,7 @@ export class World<V, Input = unknown> {
       match.on("reset", () => {
         for (const { predictor } of this.#predicted) predictor.reset();
       }),
-      match.on("reseated", () => {
-        for (const { predictor } of this.#predicted) predictor.clear();
-      }),
+      match.on("reseated", () => this.#reseated()),
       match.on("over", () => this.close()),
       match.on("left", () => this.close()),
     ];
@@ -158,12 +156,14 @@ export class World<V, Input = unknown> {
       throw new TypeError('onField takes names and then a function: onField("cars", "hp", (hp, before, key) => { … })');
     }
     const layout = this.#mirror.layout as Layout;
-    const handlers = fieldHandlers(field, key, changed as FieldHandler<unknown>);
+    const table = layout.tables.find((table) => table.name === name);
+    const isOwn = !!table && this.#isOwn(table, key);
+    const isWanted = (other: Key) => key === undefined || other === (isOwn ? this.#match.seat : key);
+    const handlers = fieldHandlers(field, isWanted, changed as FieldHandler<unknown>);
     this.#checkHandlers(name, handlers);
     needField(layout, this.#blanks, name, field);
-    const table = layout.tables.find((table) => table.name === name);
     if (table && args.length > 1) needKey(table, key);
-    return this.#listeners.add(name, handlers, "index");
+    return this.#listeners.add(name, handlers, "index", isOwn);
   }
 
   /**
@@ -243,7 +243,7 @@ export class World<V, Input = unknown> {
     if (!table) throw new TypeError(`predict takes a top-level table of structs, and "${name}" is none`);
     needKey(table, key);
     if (typeof step !== "function") throw new TypeError("predict takes the step function: (row, input) => { … }");
-    const isOwn = table.key !== "index" && key === this.#match.seat;
+    const isOwn = this.#isOwn(table, key);
     // The row that is predicted, or was last.
     let entity: Entity | undefined;
     let scope: Scope | undefined;
@@ -336,6 +336,19 @@ export class World<V, Input = unknown> {
     this.#predicted.add(predicted);
     predictor.reconcile();
     return predictor;
+  }
+
+  /** Returns whether a key stands for the player's seat, whatever number that will have. */
+  #isOwn(table: Table, key: unknown): boolean {
+    return !table.parent?.parent && table.key !== "index" && key === this.#match.seat;
+  }
+
+  #reseated(): void {
+    for (const { predictor } of this.#predicted) {
+      predictor.clear();
+      predictor.reconcile();
+    }
+    this.#listeners.reseat();
   }
 
   #moved(): void {
