@@ -69,15 +69,18 @@ describe("coming back", REAL, () => {
     await his.send({ close: true });
     await eventually("both", () => hers.players.size === 2);
     const [{ seat, id }, heard, lines] = [hers, [] as unknown[], [] as string[]];
-    (await ana.channel(`match:${id}`)).on("message", ({ text }) => lines.push(text));
+    const chat = await ana.channel(`match:${id}`);
+    chat.on("message", ({ text }) => lines.push(text));
     hers.on("players", ({ joined, left }) => heard.push([joined.map(({ name }) => name), left]));
     hers.on("reset", () => heard.push("reset"));
     hers.on("reseated", (previous) => heard.push(previous));
     ana.setOnline(false);
     await eventually("her leave", () => his.players.size === 1);
     await (await ben.channel(`match:${id}`)).say("still there?");
+    const typedOffline = chat.say("back");
     ana.setOnline(true);
-    await eventually("the line", () => lines.length);
+    await typedOffline;
+    await eventually("both lines", () => lines.join() === "still there?,back");
     assert.deepEqual(heard, [[["ana"], [{ seat, reason: "timed_out" }]], "reset", seat]);
 
     const next = await ana.reload();

@@ -88,7 +88,7 @@ pub struct Session {
     /// The ids of the joins that the client has aborted last.
     aborted: Mutex<Vec<i64>>,
     /// Channels that wait for the seat in their match, each with the last line that the client has.
-    deferred_channels: Mutex<Vec<(String, u64)>>,
+    deferred_channels: Mutex<Vec<match_channels::DeferredChannel>>,
     /// Who checks its passwords, and the client's address.
     origin: Option<(Arc<Accounts>, IpAddr)>,
     share: Arc<PlayerShare>,

@@ -1,9 +1,17 @@
 //! The chat channels of the matches that a resumed session names. Only a seat admits to one, so each is joined when its seat is back.
 
+use std::time::{Duration, Instant};
+
 use rookery_protocol::MatchId;
 use rookery_protocol::client::{ChannelRequest, Request, Resume};
 
 use super::Session;
+
+/// How long requests for such a channel wait for its seat.
+const SEATED_WITHIN: Duration = Duration::from_secs(10);
+
+/// A channel, the last line that the client has of it, and the time of the resume.
+pub(crate) type DeferredChannel = (String, u64, Instant);
 
 impl Session {
     /// Takes these channels out of the resume.
@@ -14,7 +22,15 @@ impl Session {
         let deferred = resume
             .channels
             .extract_if(.., |(channel, _)| channel.strip_prefix("match:").is_some_and(is_named));
-        *self.deferred_channels.lock() = deferred.collect();
+        *self.deferred_channels.lock() = deferred
+            .map(|(channel, since)| (channel, since, Instant::now()))
+            .collect();
+    }
+
+    /// Whether the seat that admits to this channel may be on its way back. A line that was typed offline must not overtake it.
+    pub fn awaits_seat_for(&self, channel: &str) -> bool {
+        let deferred = self.deferred_channels.lock();
+        (deferred.iter()).any(|(name, _, resumed)| name == channel && resumed.elapsed() < SEATED_WITHIN)
     }
 
     pub(crate) fn resume_match_channel(&self, match_id: MatchId) {
@@ -30,7 +46,7 @@ impl Session {
     /// Returns the last line that the client has of the channel, if it was deferred.
     pub(crate) fn take_deferred_channel(&self, channel: &str) -> Option<u64> {
         let mut deferred = self.deferred_channels.lock();
-        let index = deferred.iter().position(|(name, _)| name == channel)?;
+        let index = deferred.iter().position(|(name, ..)| name == channel)?;
         Some(deferred.swap_remove(index).1)
     }
 }

@@ -29,10 +29,21 @@ const ACKNOWLEDGED_WITHIN: Duration = Duration::from_secs(1);
 /// since than are kept. A channel at full speed has some lines a read.
 const READS_MAX: usize = 8;
 
+const LOOK_FOR_SEAT: Duration = Duration::from_millis(20);
+
 type Answer = Result<Option<ServerMessage>, Refusal>;
 
 /// The channel of a request, or why the request is refused.
 type Checked = Result<ChannelName, Refusal>;
+
+fn channel_of(request: &ChannelRequest) -> &str {
+    match request {
+        ChannelRequest::Join { channel, .. }
+        | ChannelRequest::Send { channel, .. }
+        | ChannelRequest::History { channel, .. }
+        | ChannelRequest::Leave { channel } => channel,
+    }
+}
 
 impl Chat {
     /// Serves a session's requests until none is left.
@@ -42,6 +53,9 @@ impl Chat {
                 .channels
                 .step(|channels, _, _| channels.next_requests(session.id()));
             let Some(requests) = requests else { return };
+            while (requests.iter()).any(|pending| session.awaits_seat_for(channel_of(&pending.request))) {
+                tokio::time::sleep(LOOK_FOR_SEAT).await;
+            }
             match begin(&session).await {
                 Ok(payer) => payer.run(self.serve_together(&session, requests)).await,
                 Err(refusal) => {
@@ -84,12 +98,7 @@ impl Chat {
 
     async fn serve_one(self: &Arc<Self>, session: &Arc<Session>, pending: PendingRequest, name: Checked) {
         let PendingRequest { id, request } = pending;
-        let channel = match &request {
-            ChannelRequest::Join { channel, .. }
-            | ChannelRequest::Send { channel, .. }
-            | ChannelRequest::History { channel, .. }
-            | ChannelRequest::Leave { channel } => channel.clone(),
-        };
+        let channel = channel_of(&request).to_owned();
         let answer = match request {
             ChannelRequest::Join { channel, since } => {
                 let answer = self.join(session, id, name, &channel, since).await;
