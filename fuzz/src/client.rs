@@ -142,7 +142,7 @@ fn check(envelope: &Envelope, frame: &Bytes) {
         Request::Queue(_) | Request::Party(_) | Request::Channel(_) => true,
         Request::Presence(_) | Request::Storage(_) | Request::World(_) => true,
         Request::Counter(_) | Request::Leaderboard(_) | Request::Relation(_) => true,
-        Request::Notification(_) | Request::Player(_) | Request::Region(_) => true,
+        Request::MatchAbort { .. } | Request::Notification(_) | Request::Player(_) | Request::Region(_) => true,
     };
     assert!(all, "a payload is no piece of its frame: {envelope:?}");
 }
