@@ -48,7 +48,7 @@ select_changed() {
             migrations/*) changed+=(rookery-database) ;;
             rules/*) steps+=(guests) ;;&
             node/assets/*) changed+=(rookery-admin rookery-tools) ;;
-            clients/typescript/*) steps+=(client) changed+=(rookery-tools) ;;
+            clients/typescript/*) steps+=(client lives) changed+=(rookery-tools) ;;
             clients/csharp/*) steps+=(csharp) ;;
             clients/transcripts/*) steps+=(client csharp) changed+=(rookery-client) ;;
             scripts/checks/csharp | scripts/tools/unity-metas) steps+=(shell csharp) ;;
@@ -57,8 +57,9 @@ select_changed() {
             typescript/compiler/*) changed+=(rookery-compiler) ;;
             typescript/*) steps+=(scripts) changed+=(rookery-script) ;;
             deploy/* | tests/packages/*) steps+=(scripts packages) changed+=(rookery-tests) ;;
-            tests/launch/*) steps+=(scripts upgrade slow earlier world) changed+=(rookery-tests) ;;
-            tests/world/* | scripts/tools/world) steps+=(shell scripts world) ;;
+            tests/launch/*) steps+=(scripts upgrade slow earlier world lives) changed+=(rookery-tests) ;;
+            tests/world/lives*) steps+=(scripts lives) ;;
+            tests/world/* | scripts/tools/world) steps+=(shell scripts world lives) ;;
             tests/browser/*) steps+=(browser csharp) ;;
             fuzz/libfuzzer/* | scripts/fuzz) steps+=(fmt shell fuzz) ;;
             scripts/dist*) steps+=(shell scripts) ;;

@@ -112,12 +112,19 @@ step_manual() {
 # Three regions and a database that fails over. scripts/tools/world installs Patroni, etcd and PgBouncer, or names them.
 step_world() {
     local given=(--binary "$bin/rookery" --logs "$logs/world")
-    counted node --test tests/world/*/*.test.mjs || return
+    counted node --test tests/world/{failover,faults}/*.test.mjs || return
     if short_without 'world: the long cut, the kills of the primary and of a node, and most failovers'; then
         counted scripts/chaos world --seed 1 --short "${given[@]}" && counted scripts/chaos failover --only promoted,restarted "${given[@]}"
     else
         counted scripts/chaos world --seed 1 "${given[@]}" && counted scripts/chaos failover "${given[@]}"
     fi
+}
+
+# Players who reload, abort and go offline, on nodes that fail.
+step_lives() {
+    local given=(--seed 1 --binary "$bin/rookery" --logs "$logs/lives")
+    ! short_without 'lives: all but one life for each fault and stage' || given+=(--short)
+    counted node --test tests/world/lives/*.test.mjs && counted scripts/chaos lives "${given[@]}"
 }
 
 # The same match in Rust, C, AssemblyScript, JavaScript and Python.

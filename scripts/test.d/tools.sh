@@ -33,7 +33,7 @@ install_tools() {
     local wanted=()
     ! asked unit cluster portable || wanted+=(promtool:prometheus)
     ! asked cluster measured slow portable || wanted+=(nginx:nginx-light haproxy:haproxy pgbouncer:pgbouncer ip:iproute2)
-    ! asked unit cluster slow upgrade earlier client csharp scripts types browser packages manual world portable windows || wanted+=(npm:npm)
+    ! asked unit cluster slow upgrade earlier client csharp scripts types browser packages manual world lives portable windows || wanted+=(npm:npm)
     ! asked csharp browser packages manual windows || wanted+=(chromium:chromium)
     ! asked packages || wanted+=(systemd-analyze:systemd zip:zip unzip:unzip)
     ! asked windows || wanted+=(x86_64-w64-mingw32-gcc:gcc-mingw-w64-x86-64-win32 wine:wine wineserver:wine64 zip:zip)
@@ -45,7 +45,7 @@ install_tools() {
     ! asked workflows || from_conda actionlint 1.7.12 || echo 'actionlint is missing: install it, or micromamba'
     ! asked licences || for_cargo cargo-deny 0.19.0 || return
     # Once for all steps, some of which run side by side.
-    if asked slow upgrade earlier client csharp scripts types browser packages manual world portable windows && [ ! clients/typescript/node_modules/.package-lock.json -nt clients/typescript/package-lock.json ]; then
+    if asked slow upgrade earlier client csharp scripts types browser packages manual world lives portable windows && [ ! clients/typescript/node_modules/.package-lock.json -nt clients/typescript/package-lock.json ]; then
         npm --prefix clients/typescript ci --no-audit --no-fund
     fi
 }

@@ -5,10 +5,16 @@ import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("../../clients/typescript/", import.meta.url));
 const require = createRequire(root);
-const { WebSocket } = require("ws");
-const contents = 'export * from "./src/index.ts"; export { sync } from "./src/state.ts";';
-const { outputFiles } = require("esbuild").buildSync({ stdin: { contents, resolveDir: root }, bundle: true, format: "esm", write: false });
-const client = await import(`data:text/javascript;base64,${Buffer.from(outputFiles[0].contents).toString("base64")}`);
+export const { WebSocket } = require("ws");
+
+/** Loads the client whose package is in `resolveDir`. Synced state works in the one that was loaded last. */
+export function loadClient(resolveDir = root) {
+  const contents = 'export * from "./src/index.ts"; export { sync } from "./src/state.ts";';
+  const { outputFiles } = require("esbuild").buildSync({ stdin: { contents, resolveDir }, bundle: true, format: "esm", write: false });
+  return import(`data:text/javascript;base64,${Buffer.from(outputFiles[0].contents).toString("base64")}`);
+}
+
+const client = await loadClient();
 
 export const { CallRefused, sync } = client;
 

@@ -21,13 +21,13 @@ function readSeeds(text = "") {
 }
 
 /**
- * `numbers` has the default and the range of each. `parts` are the names that `--only` takes. Each of the `flags` makes a run unfit for
- * the page. With `--check` it only refuses wrong options, before anything is built.
+ * `numbers` has the default and the range of each. `parts` are the names that `--only` takes. Each of the `flags` and `folders` makes a
+ * run unfit for the page. With `--check` it only refuses wrong options, before anything is built.
  */
-export function readOptions({ numbers = {}, flags = [], parts, isSeeded }) {
+export function readOptions({ numbers = {}, flags = [], folders = [], parts, isSeeded }) {
   const typed = (type, names) => names.map((name) => [name, { type }]);
   const texts = ["binary", "released", "logs", ...Object.keys(numbers), ...(parts ? ["only"] : []), ...(isSeeded ? ["seed", "seeds"] : [])];
-  const known = [...typed("string", texts), ...typed("boolean", ["only-released", "write", "check", ...flags])];
+  const known = [...typed("string", [...texts, ...folders]), ...typed("boolean", ["only-released", "write", "check", ...flags])];
   let given;
   try {
     given = parseArgs({ options: Object.fromEntries(known) }).values;
@@ -40,8 +40,13 @@ export function readOptions({ numbers = {}, flags = [], parts, isSeeded }) {
     options[name] =
       Number.isInteger(value) && value >= low && value <= high ? value : refuse(`--${name} is a whole number from ${low} to ${high}`);
   }
+  for (const name of folders.filter((name) => name in given)) {
+    const isFolder = statSync(given[name], { throwIfNoEntry: false })?.isDirectory();
+    options[name] = isFolder ? resolve(given[name]) : refuse(`--${name}: ${given[name]} is no directory`);
+  }
   if (options.only?.some((part) => !parts.includes(part))) refuse(`--only takes ${parts.join(", ")}`);
-  for (const name of ["only", "only-released", ...flags]) if (given.write && given[name]) refuse(`--write does not go with --${name}`);
+  for (const name of ["only", "only-released", ...flags, ...folders])
+    if (given.write && given[name]) refuse(`--write does not go with --${name}`);
   if (given.check) process.exit();
 
   const { ROOKERY_BIN, ROOKERY_RELEASED } = process.env;

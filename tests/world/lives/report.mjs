@@ -1,0 +1,35 @@
+// The texts of a run: how often each fault has met each stage, and the stories of lives.
+
+import { groupBy } from "../../launch/judge.mjs";
+import { faultLines, frequent, table, verdict } from "../../launch/report.mjs";
+import { timesMet } from "./judge.mjs";
+import { FAULTS, STAGES } from "./plan.mjs";
+
+/** @import { Lived, Run, Violation } from "./judge.mjs" */
+
+/** @type {(lives: Lived[]) => string} */
+export function meetings(lives) {
+  const rows = FAULTS.map((fault) => [fault, ...STAGES.map((stage) => timesMet(lives, stage, fault))]);
+  return table(["fault", ...STAGES], rows);
+}
+
+/** @type {(life: Lived, faults: Violation[]) => string} */
+export function story({ plan, story }, faults) {
+  const planned = [plan.node, plan.page].filter(Boolean).map(({ fault, stage }) => `${fault} at ${stage}`);
+  const found = faults.filter(({ life }) => life === plan.number).map(({ check, text }) => `VIOLATION ${check}: ${text}`);
+  const title = `life ${plan.number}, by ${plan.way} into a duel that ${plan.closes ? "closes" : "stays open"}: ${planned.join(", ")}`;
+  return `${[title, ...story, ...found].join("\n  ")}\n`;
+}
+
+/** @type {(seed: number, run: Run, faults: Violation[]) => string} It has the story of the first life that has failed each check. */
+export function seedReport(seed, { lives, upgraded }, faults) {
+  const told = [...groupBy(faults, ({ check }) => check).values()].map(([{ life }]) => life);
+  const errors = lives.flatMap(({ tabs }) => tabs.flatMap(({ errors }) => errors.filter(({ retry }) => retry).map(({ code }) => code)));
+  const failed = new Set(faults.map(({ life }) => life).filter(Boolean));
+  return [
+    ...lives.filter(({ plan }) => told.includes(plan.number)).map((life) => story(life, faults)),
+    ...faultLines(faults.map(({ life, check, text }) => ({ check, text: life ? `life ${life}: ${text}` : text }))),
+    `${upgraded} matches were upgraded; temporary errors that players saw: ${frequent(errors) || "none"}`,
+    `seed ${seed}: ${failed.size} of ${lives.length} lives have a violation; ${verdict(faults)}\n`,
+  ].join("\n");
+}

@@ -1,0 +1,69 @@
+// Lives that run at the same time, and the one fault of the cluster that they share.
+
+import { sleep, within } from "../../launch/waiting.mjs";
+import { Life } from "./life.mjs";
+
+/** A gate may take 15 s, so no life is held longer than this. */
+const GATHER_MS = 14_000;
+/** The time between two lives' beginnings. */
+const STAGGER_MS = 20;
+/** By then a drain or an upgrade is under way. */
+const ONSET_MS = 300;
+
+export class Wave {
+  /** How many matches were upgraded. */
+  upgraded = 0;
+  #arrived = 0;
+  #hasStruck = false;
+
+  /**
+   * @param {{ fault: string, plans: import("./plan.mjs").Plan[] }} planned
+   * @param {{ studio: import("../rig/studio.mjs").Studio, client: object, balancer: string, random: import("./plan.mjs").Random }} rig
+   */
+  constructor({ fault, plans }, { studio, client, balancer, random }) {
+    Object.assign(this, { fault, studio, client, balancer, victim: random.pick(studio.nodes) });
+    this.lives = plans.map((plan) => new Life(plan, this, random.fork(plan.number)));
+  }
+
+  async play() {
+    const held = this.lives.filter(({ plan }) => plan.node);
+    const gathered = within(GATHER_MS, () => this.#arrived === held.length).then(() => this.fault === "upgrade" && this.#publish());
+    this.struck = gathered.then(() => sleep(ONSET_MS));
+    const lived = [...new Set([...held, ...this.lives])].map((life, at) => sleep(at * STAGGER_MS).then(() => life.live()));
+    await gathered;
+    await this.#strike();
+    return Promise.all(lived);
+  }
+
+  /** Holds a life at its stage until the fault has begun. Returns false if the life has come too late for it. */
+  async arrive() {
+    if (this.#hasStruck) return false;
+    this.#arrived++;
+    await this.struck;
+    return true;
+  }
+
+  async #strike() {
+    const { fault, victim, studio } = this;
+    this.#hasStruck = true;
+    for (const life of this.lives) life.note(`FAULT: ${fault} on ${victim.name}`);
+    if (fault === "upgrade") return this.#upgrade();
+    await (fault === "kill" ? victim.kill() : victim.drain());
+    for (const life of this.lives) life.note(`${victim.name} has ended`);
+    await studio.start([victim]);
+  }
+
+  /** The two editions take turns. */
+  #publish() {
+    return this.victim.ask("PUT", "modules", this.studio.games.modules.reverse().at(-1));
+  }
+
+  async #upgrade() {
+    const upgrade = async (/** @type {Life} */ life, /** @type {string} */ id) => {
+      const { message, version } = await this.victim.ask("POST", `matches/${id}/upgrade`, {}).catch((error) => error);
+      life.note(message ?? `${id} is upgraded to ${version}`);
+      if (!message) this.upgraded++;
+    };
+    await Promise.all(this.lives.flatMap((life) => [...life.matches].map((id) => upgrade(life, id))));
+  }
+}
