@@ -94,8 +94,8 @@ export class Life {
   }
 
   async #end() {
-    // No duel ends before the wave's fault, so that all of them go through it.
-    if (this.plan.node?.stage !== "end") await this.wave.struck;
+    // Some duels end during the wave's fault, on whichever nodes they are.
+    if (!this.plan.node && this.random.chance(0.5)) await this.wave.struck;
     await this.#reach("end");
     await this.#until("the partner has finished the duel", () => !this.#playing("partner") || this.#send("partner", "finish"));
     await this.#until("all pages have heard the end", () => this.#isCalm() && !this.tabs.some(({ isPlaying }) => isPlaying));
@@ -130,7 +130,7 @@ export class Life {
     const how = stage === "end" ? { asks: true, wantsNew: false } : { asks, pauseMs: random.pick([0, 1500]) };
     const recover = async (/** @type {number} */ afterMs, /** @type {() => unknown} */ action) => {
       await sleep(afterMs);
-      action();
+      await action();
       this.#isTroubled = false;
     };
     const awayMs = /^(late|long) /.test(fault) ? GRACE_MS + random.between(500, 1500) : random.between(0, GRACE_MS / 4);
@@ -190,7 +190,9 @@ export class Life {
     return !this.#isTroubled && !this.tabs.some(({ isOpen, isBusy }) => isOpen && isBusy);
   }
 
-  #until(/** @type {string} */ what, /** @type {() => unknown} */ ask) {
-    return until(what, ask, STEP_MS);
+  /** The time counts from the wave's fault, since a life may be held until then. */
+  async #until(/** @type {string} */ what, /** @type {() => unknown} */ ask) {
+    while (!this.wave.hasStruck) if (await within(1, ask)) return;
+    await until(what, ask, STEP_MS);
   }
 }

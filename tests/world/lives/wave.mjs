@@ -3,8 +3,11 @@
 import { sleep, within } from "../../launch/waiting.mjs";
 import { Life } from "./life.mjs";
 
-/** A gate may take 15 s, so no life is held longer than this. */
-const GATHER_MS = 14_000;
+/** The stages that are gathered together, and for how long at most. The server bounds `start` and the gate, so they come last. */
+const GATHERINGS = [
+  [["sign-in", "queue", "play", "end"], 30_000],
+  [["start", "gate"], 10_000],
+];
 /** The time between two lives' beginnings. */
 const STAGGER_MS = 20;
 /** By then a drain or an upgrade is under way. */
@@ -14,7 +17,8 @@ export class Wave {
   /** How many matches were upgraded. */
   upgraded = 0;
   #arrived = 0;
-  #hasStruck = false;
+  #lived = [];
+  hasStruck = false;
 
   /**
    * @param {{ fault: string, plans: import("./plan.mjs").Plan[] }} planned
@@ -26,36 +30,47 @@ export class Wave {
   }
 
   async play() {
-    const held = this.lives.filter(({ plan }) => plan.node);
-    const gathered = within(GATHER_MS, () => this.#arrived === held.length).then(() => this.fault === "upgrade" && this.#publish());
+    const gathered = this.#gather();
     this.struck = gathered.then(() => sleep(ONSET_MS));
-    const lived = [...new Set([...held, ...this.lives])].map((life, at) => sleep(at * STAGGER_MS).then(() => life.live()));
+    this.#begin(({ node }) => !node);
     await gathered;
     await this.#strike();
-    return Promise.all(lived);
+    return Promise.all(this.#lived);
   }
 
   /** Holds a life at its stage until the fault has begun. Returns false if the life has come too late for it. */
   async arrive() {
-    if (this.#hasStruck) return false;
+    if (this.hasStruck) return false;
     this.#arrived++;
     await this.struck;
     return true;
   }
 
+  /** Begins the lives that fit, and returns their number. */
+  #begin(/** @type {(plan: import("./plan.mjs").Plan) => boolean} */ fits) {
+    const lives = this.lives.filter(({ plan }) => fits(plan));
+    this.#lived.push(...lives.map((life, at) => sleep(at * STAGGER_MS).then(() => life.live())));
+    return lives.length;
+  }
+
+  async #gather() {
+    let held = 0;
+    for (const [stages, ms] of GATHERINGS) {
+      held += this.#begin(({ node }) => stages.includes(node?.stage));
+      await within(ms, () => this.#arrived === held);
+    }
+    // The two editions take turns.
+    if (this.fault === "upgrade") await this.victim.ask("PUT", "modules", this.studio.games.modules.reverse().at(-1));
+  }
+
   async #strike() {
     const { fault, victim, studio } = this;
-    this.#hasStruck = true;
+    this.hasStruck = true;
     for (const life of this.lives) life.note(`FAULT: ${fault} on ${victim.name}`);
     if (fault === "upgrade") return this.#upgrade();
     await (fault === "kill" ? victim.kill() : victim.drain());
     for (const life of this.lives) life.note(`${victim.name} has ended`);
     await studio.start([victim]);
-  }
-
-  /** The two editions take turns. */
-  #publish() {
-    return this.victim.ask("PUT", "modules", this.studio.games.modules.reverse().at(-1));
   }
 
   async #upgrade() {
