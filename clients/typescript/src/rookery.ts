@@ -7,6 +7,7 @@ import { errorOf, hasCode, RookeryError } from "./errors.js";
 import { Events } from "./events.js";
 import { copyMessage, type Encoding, type Message, readPayload } from "./frames.js";
 import type { AnyModules, CallArguments, CallResult } from "./functions.js";
+import { keepWritable } from "./handles.js";
 import { Match, type MatchTypes } from "./match.js";
 import { type MatchFilter, watchMatches } from "./match_list.js";
 import { nearest } from "./nearest.js";
@@ -17,6 +18,7 @@ import { Presence } from "./presence.js";
 import type { Answers, AnswerTo, ChatLine, ListedMatch, PlayerPresence, Requests, WorldState } from "./protocol.js";
 import { type Reason, reason } from "./refusal.js";
 import type { Requester } from "./requester.js";
+import { withRetries } from "./retries.js";
 import type { Joined } from "./seat.js";
 import { ServerClock } from "./server_clock.js";
 import { type Effect, type LinkState, Session } from "./session.js";
@@ -116,6 +118,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
    */
   constructor(url: string | readonly string[], options: Options = {}) {
     super();
+    keepWritable(this);
     this.#options = options;
     this.#places = new Places(url, options.learnNodes);
     const fetch = options.fetch ?? ((...request) => globalThis.fetch(...request));
@@ -168,7 +171,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
       await this.#accounts.promote(signedIn, name, password);
       signedIn.driver.feed({ type: "token", token: signedIn.account.access_token });
     };
-    return this.#whenSignedIn((signedIn) => until(promote(signedIn), signal), signal);
+    return this.#callAsPlayer(promote, signal);
   }
 
   /** Changes the player's name, and returns it as others see it. A player with a password signs in with the new name from then on. */
@@ -196,7 +199,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
       if (signedIn.token) signedIn.account.access_token = await signedIn.token();
       return this.#accounts.authorized<T>(signedIn, call, body);
     };
-    return this.#whenSignedIn((signedIn) => until(ask(signedIn), signal), signal);
+    return this.#callAsPlayer(ask, signal);
   }
 
   /** Signs in with an external access token. `token` is called again whenever the server rejects the current one. */
@@ -249,20 +252,28 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
 
   // Matches.
 
-  /** Joins the module's fullest match that has room, or creates one. `ctx` is passed to the match logic's `join`. */
+  /** Returns the matches in which the player sits or is expected, and their tickets: also after a reload, and from another device. */
+  current(signal?: AbortSignal): Promise<Answers["player.places"]> {
+    return this.request("player.current", {}, signal);
+  }
+
+  /**
+   * Joins the module's fullest match that has room, or creates one. `ctx` is passed to the match logic's `join`. After a reload, and on
+   * another device, it returns the match in which the player still sits, unless `resume` is `false`.
+   */
   quick<T extends MatchTypes>(
     module: string,
     ctx?: unknown,
-    { signal, ...options }: JoinOptions & Pick<Requests["match.quick"], "label" | "params"> = {},
+    { signal, ...options }: JoinOptions & Pick<Requests["match.quick"], "label" | "params" | "resume"> = {},
   ): Promise<Match<T>> {
-    return this.#join<T>({ type: "match.quick", module, ctx, ...options }, signal);
+    return this.#join<T>({ type: "match.quick", module, ctx, resume: true, ...options }, signal);
   }
 
   /** Joins a match by its id, its name or its room code. */
   join<T extends MatchTypes>(
     match: string,
     ctx?: unknown,
-    { signal, ...options }: JoinOptions & Pick<Requests["match.join"], "role"> = {},
+    { signal, ...options }: JoinOptions & Pick<Requests["match.join"], "role" | "password"> = {},
   ): Promise<Match<T>> {
     return this.#join<T>({ type: "match.join", match, ctx, ...options }, signal);
   }
@@ -276,15 +287,23 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     return this.#join<T>({ type: "world.enter", world, ctx, ...options }, signal);
   }
 
-  /** Waits in a queue until a match is formed, and joins it. Aborting the signal cancels the ticket. */
+  /**
+   * Waits in a queue until a match is formed, and joins it. Aborting the signal cancels the ticket. After a reload, and on another device, it
+   * returns the match that the player has from this queue, unless `resume` is `false`.
+   */
   async queue<T extends MatchTypes>(
     queue: string,
     properties: Record<string, unknown> = {},
-    { signal, ctx, ...options }: JoinOptions & { ctx?: unknown } & Pick<Requests["queue.join"], "query" | "party" | "rtt"> = {},
+    { signal, ctx, ...options }: JoinOptions & { ctx?: unknown } & Pick<Requests["queue.join"], "query" | "party" | "rtt" | "resume"> = {},
   ): Promise<Match<T>> {
-    const { ctx: copy, ...fields } = copyMessage({ type: "queue.join", queue, properties, ...options, ctx });
+    const { ctx: copy, ...fields } = copyMessage({ type: "queue.join", queue, properties, resume: true, ...options, ctx });
     const join = (match: string) => this.join<T>(match, copy, signal ? { signal } : {});
-    return this.#whenSignedIn(() => this.#tickets.wait(fields as Message & Requests["queue.join"], join, signal), signal);
+    const wait = (change?: object) => this.#whenSignedIn(() => this.#tickets.wait({ ...fields, queue, ...change }, join, signal), signal);
+    return wait().catch((error) => {
+      if (!hasCode(error, "queue.already_waiting") || !error.details.match) throw error;
+      // That match may have ended, or have no seat for the player any more.
+      return join(error.details.match).catch((why) => (/^match\./.test(why?.code) ? wait({ resume: false }) : Promise.reject(why)));
+    });
   }
 
   /** Creates a match and returns its id. It seats nobody: join it next. */
@@ -295,7 +314,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   /** Creates a private match with a short code, which the server draws. It seats nobody: everybody joins by `game.join(code)`. */
   async createRoom(
     module: string,
-    { signal, ...options }: JoinOptions & Pick<Requests["match.create"], "params"> = {},
+    { signal, ...options }: JoinOptions & Pick<Requests["match.create"], "params" | "password"> = {},
   ): Promise<{ match: string; code: string }> {
     const { match, code } = await this.request("match.create", { module, ...options, private: true, code: true }, signal);
     // A node of an earlier version draws no code. The match's id works in its place.
@@ -389,6 +408,16 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     });
   }
 
+  /** Makes an account call of the player who is signed in. Its retries end with `close` and with the next sign-in. */
+  #callAsPlayer<T>(call: (signedIn: SignedIn) => Promise<T>, signal?: AbortSignal): Promise<T> {
+    return this.#whenSignedIn((signedIn) => {
+      const { epoch } = this.#signIns;
+      const isWanted = () => epoch === this.#signIns.epoch && !signal?.aborted;
+      const answer = withRetries(() => call(signedIn), isWanted);
+      return until(answer, signal);
+    }, signal);
+  }
+
   #join<T extends MatchTypes>(message: Message, signal?: AbortSignal): Promise<Match<T>> {
     const read = (joined: Message, seat: number, driver: Driver) => {
       const matches = this.#matches.get(seat) ?? new Set();
@@ -413,7 +442,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
 
   #signInKept(what: string, find: (isWanted: () => boolean) => Promise<Account | null>, signal?: AbortSignal): Promise<boolean> {
     const signIn = async (isWanted: () => boolean) => {
-      const account = await find(isWanted);
+      const account = await withRetries(() => find(isWanted), isWanted);
       // The player who plays already keeps their session and their seats.
       if (account && isWanted() && (this.link === "offline" || account.player !== this.#signedIn?.account.player)) this.#begin(account);
       if (this.link === "offline" && !this.#signIns.isBusy) this.#accounts.release();
@@ -425,7 +454,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   #signInNamed(call: string, body: Proof & Record<string, unknown>, signal?: AbortSignal): Promise<ProviderSignIn> {
     const signIn = async (isWanted: () => boolean) => {
       // The provider's token is not stored with the account.
-      const { created, provider_token, ...account } = await this.#accounts.named(call, body);
+      const { created, provider_token, ...account } = await withRetries(() => this.#accounts.named(call, body), isWanted);
       if (isWanted()) {
         this.#accounts.kept = account;
         this.#begin(account);

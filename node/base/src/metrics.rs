@@ -160,6 +160,16 @@ metrics! {
         "outcome",
         JobOutcome::LABELS,
     );
+    pub passwords_waiting: IntGauge = gauge("rookery_passwords_waiting", "Passwords that wait to be hashed or checked.");
+    pub password_wait_seconds: Histogram = histogram(
+        "rookery_password_wait_seconds",
+        "How long passwords waited until they were hashed or checked.",
+        WAIT_SECONDS,
+    );
+    pub passwords_refused: IntCounter = counter(
+        "rookery_passwords_refused_total",
+        "Passwords that were not hashed or checked, because their queue was full or too slow.",
+    );
     pub sign_ins_expired: IntCounter = counter(
         "rookery_sign_ins_expired_total",
         "Connections closed because their player had to show a valid token again (auth.reauthenticate_after).",
@@ -244,6 +254,9 @@ metrics! {
     );
     pub match_list_peer_requests: IntCounter = counter("rookery_match_list_peer_requests_total", "Requests of other nodes for this node's part of a list of matches.");
     pub match_lists_shared: IntCounter = counter("rookery_match_lists_shared_total", "Lists of matches for watchers that were answered without asking other nodes again.");
+    pub room_passwords_wrong: IntCounter = counter("rookery_room_passwords_wrong_total", "Joins that were refused because their password was wrong.");
+    pub room_guesses_limited: IntCounter = counter("rookery_room_guesses_limited_total", "Joins that were refused because their player or address had given too many wrong passwords.");
+    pub seats_found_again: IntCounter = counter("rookery_seats_found_again_total", "Calls of match.quick and queue.join that led a player back to their match.");
     sessions_resumed: IntCounterVec = counters_from(
         "rookery_sessions_resumed_total",
         "Sessions that came back, by where they were before.",
@@ -360,6 +373,16 @@ metrics! {
     match_paced_missed: IntCounterVec = counters(
         "rookery_match_paced_steps_missed_total",
         "Steps in which a seat stood still because its paced input came up to 300 ms late.",
+        &["module"],
+    );
+    match_players_slowed: IntCounterVec = counters(
+        "rookery_match_players_slowed_total",
+        "Times that a player had to wait because the match logic kept failing on their inputs or joins.",
+        &["module"],
+    );
+    match_players_removed: IntCounterVec = counters(
+        "rookery_match_players_removed_total",
+        "Players who were removed for such failures, because the manifest asks for it.",
         &["module"],
     );
     match_mail_refused: IntCounterVec = counters(
@@ -748,6 +771,8 @@ pub struct ModuleMetrics {
     pub paced_inputs: IntCounter,
     pub paced_wait_seconds: Counter,
     pub paced_missed: IntCounter,
+    pub players_slowed: IntCounter,
+    pub players_removed: IntCounter,
     pub mail_refused: IntCounter,
     traps: [IntCounter; TrapKind::ALL.len()],
 }
@@ -821,6 +846,8 @@ impl Metrics {
             paced_inputs: self.match_paced_inputs.with_label_values(&[module]),
             paced_wait_seconds: self.match_paced_wait.with_label_values(&[module]),
             paced_missed: self.match_paced_missed.with_label_values(&[module]),
+            players_slowed: self.match_players_slowed.with_label_values(&[module]),
+            players_removed: self.match_players_removed.with_label_values(&[module]),
             mail_refused: self.match_mail_refused.with_label_values(&[module]),
             log_dropped: self.match_log_dropped.with_label_values(&[module]),
             traps: TrapKind::ALL.map(|kind| self.match_traps.with_label_values(&[module, kind.as_str()])),

@@ -13,6 +13,7 @@ mod callbacks;
 mod command;
 mod id_map;
 mod new_match;
+mod seats;
 mod shard;
 mod slow_places;
 mod worker;
@@ -499,6 +500,12 @@ impl Executor {
         let now_ms = self.clock_start.elapsed().as_millis() as u64;
         let ended = self.threads.last_views.lock().get(now_ms, match_id)?;
         ended.view_of(player, since)
+    }
+
+    /// How long ago the last match with seated players ended here.
+    pub fn since_last_end_ms(&self) -> Option<u64> {
+        let kept_ms = self.threads.last_views.lock().last_kept_ms()?;
+        Some((self.clock_start.elapsed().as_millis() as u64).saturating_sub(kept_ms))
     }
 
     /// A match as the matchmaker sees it; none if it is not here, is paused, or asks for no players.

@@ -6,19 +6,23 @@
 //! seat last may act for it; nothing is sent before the match's row says `running`; every wait has a wake-up.
 //!
 //! Here are the parts of a room and its requests. The files of `room/` have its other methods: `apply` (one event and
-//! its results), `schedule` (what is due when), `gateways` (messages of gateways), `inputs` and `pacing`, `mail` (messages of other matches),
+//! its results), `schedule` (what is due when), `gateways` (messages of gateways), `inputs` and `pacing`,
+//! `blame` (who pays for a failed call), `mail` (messages of other matches),
 //! `saving` and `resume` (saved states and images), `copy` (what a backup gets, and makes a room of), `repeats` (which effects the store
 //! may forget), `signals` (an operator's, and the last call), `retries` (timers whose call failed), `watch` (the time after an upgrade),
-//! `admission` (who gets a new seat).
+//! `admission` (who gets a new seat), `starting` (joins that wait for `start`), `coming_back` (players who were here before).
 
 #![deny(clippy::disallowed_methods)]
 
 mod admission;
 mod apply;
 mod backfill;
+mod blame;
+mod coming_back;
 mod config;
 mod copy;
 mod effect;
+mod failed_inputs;
 mod gateways;
 mod inputs;
 mod last_commits;
@@ -33,8 +37,10 @@ mod saving;
 mod schedule;
 mod senders;
 mod signals;
+mod starting;
 mod taping;
 mod tick_pace;
+mod visitors;
 mod watch;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -44,11 +50,14 @@ use std::time::Duration;
 use rookery_protocol::client::{LeaveReason, ListedMatch};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{DownFrame, MatchHead, MatchView};
-use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
+use rookery_protocol::{MatchId, NodeLife, PlayerId};
 
+use self::blame::Blame;
 pub use self::config::{BackupRule, Kin, Resumption, RoomConfig};
 pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
 pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedImage, SavedState};
+use self::failed_inputs::FailedInputs;
+pub use self::failed_inputs::{INPUT_DROPPED, INPUT_SLOWED};
 pub(crate) use self::last_commits::is_commit;
 pub use self::mail::Absence;
 use self::mail::Mailbox;
@@ -56,6 +65,7 @@ use self::pacing::Pacing;
 use self::repeats::Repeats;
 pub use self::saving::SaveHealth;
 use self::saving::SaveMode;
+pub use self::starting::refusal_in;
 use self::tick_pace::TickPace;
 use self::watch::Upgraded;
 use super::last_views::EndedMatch;
@@ -63,7 +73,7 @@ use super::log_limit::LogLimiter;
 use super::save_schedule::SaveSchedule;
 use super::stream::Stream;
 use rookery_runtime::matches::effect::{Effect, EffectId};
-use rookery_runtime::matches::event::{EndReason, Entry, Event, Topic, TrapKind};
+use rookery_runtime::matches::event::{EndReason, Entry, Event, Topic};
 use rookery_runtime::matches::incident::Incidents;
 use rookery_runtime::matches::machine::{Applied, IncludeRing, LogLevel, Match};
 use rookery_runtime::matches::part::StartRecord;
@@ -106,6 +116,9 @@ pub struct Counts {
     pub log_dropped: u64,
     /// Mail and transfers from senders that the manifest does not accept.
     pub mail_refused: u64,
+    /// Pauses and removals of players whose calls keep failing.
+    pub players_slowed: u64,
+    pub players_removed: u64,
     /// Paced inputs that were applied, how long they had waited in all, and steps for which one came too late.
     pub paced: u64,
     pub paced_wait_ms: u64,
@@ -140,6 +153,11 @@ pub struct Room {
     missed_steps: u64,
     /// Since when no player has been seated, present or away.
     empty_since_ms: Option<u64>,
+    /// How long that may last; none for zones.
+    empty_after_ms: Option<u64>,
+    waiting_joins: Vec<starting::WaitingJoin>,
+    /// What [`Room::take_holds`] saw last: the next seat, how many people sat here, and whether the match was over.
+    holds_mark: Option<(rookery_protocol::Seat, u32, bool)>,
     saving: Option<SaveSchedule>,
     /// None before the first save.
     save_mode: Option<Box<SaveMode>>,
@@ -159,9 +177,8 @@ pub struct Room {
     /// No event is applied before this time.
     throttled_until_ms: u64,
     incidents: Incidents,
-    /// The latest numbered inputs on which the match logic failed. They are resent to gateways that may have missed the
-    /// failure.
-    failed_inputs: VecDeque<FailedInput>,
+    failed_inputs: FailedInputs,
+    blame: Blame,
     /// Something has changed that a backup must know, and that follows from no event.
     is_changed: bool,
     /// See [`Room::is_tape_due`].
@@ -180,14 +197,6 @@ pub struct Room {
     has_copy_before_0_4: bool,
 }
 
-/// A numbered input on which the match logic failed.
-#[derive(Debug, Clone, Copy)]
-struct FailedInput {
-    seat: Seat,
-    n: u64,
-    kind: TrapKind,
-}
-
 impl Room {
     /// A room for a match that was created, and whose `start` was not applied yet.
     pub fn new(mut game: Match, config: RoomConfig) -> Self {
@@ -199,6 +208,9 @@ impl Room {
         let now_ms = game.part().now_ms();
         let saving = config.save_every_ms.map(|every_ms| SaveSchedule::new(every_ms, 0));
         let mut room = Self {
+            empty_after_ms: empty_after_ms(&game, &config),
+            waiting_joins: Vec::new(),
+            holds_mark: None,
             game,
             config,
             head,
@@ -229,7 +241,8 @@ impl Room {
             log_limiter: LogLimiter::default(),
             throttled_until_ms: 0,
             incidents: Incidents::default(),
-            failed_inputs: VecDeque::new(),
+            failed_inputs: FailedInputs::default(),
+            blame: Blame::default(),
             is_changed: false,
             is_tape_due: false,
             keeps_outputs_until_ms: 0,
@@ -287,7 +300,7 @@ impl Room {
     }
 
     /// The match as it has ended, if anybody has a seat to come back to.
-    pub(crate) fn for_returning_players(&mut self) -> Option<EndedMatch> {
+    pub fn for_returning_players(&mut self) -> Option<EndedMatch> {
         let has_players = self.game.part().seats().any(|(_, seated)| seated.attachment.is_some());
         has_players.then(|| EndedMatch {
             head: MatchHead::clone(&self.head),
@@ -341,6 +354,14 @@ impl Room {
 
     /// Applies `start`. If the module refuses, the match has ended before anything was sent.
     pub fn start(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Result<(), Refusal> {
+        // The largest number asks for whatever the operator allows.
+        if let (Some(asked_ms), Some(granted_ms)) = (self.game.module().manifest().empty_ms(), self.empty_after_ms)
+            && asked_ms != u32::MAX
+            && granted_ms < asked_ms.into()
+        {
+            let line = format!("the match stays empty for {granted_ms} ms, not {asked_ms} (matches.empty_max)");
+            self.warn(now_ms, line, out);
+        }
         self.apply(now_ms, Event::Start, out);
         if let Some(reason) = self.applied.refused.take() {
             return Err(
@@ -348,9 +369,7 @@ impl Room {
             );
         }
         match &self.match_end {
-            Some(MatchEnd::Failed { reason }) => {
-                Err(Refusal::new(ErrorCode::ModuleInvalid, "the match failed to start").with("reason", reason.as_str()))
-            }
+            Some(MatchEnd::Failed { reason }) => Err(starting::failed_to_start(reason)),
             Some(MatchEnd::Ended { .. }) | None => Ok(()),
         }
     }
@@ -551,6 +570,7 @@ impl Room {
             max_players: start.max_players,
             label: part.label().to_vec(),
             joinable: part.is_joinable() && part.has_free_seat(),
+            locked: start.is_locked,
             node: self.config.node.to_string(),
             connected: Some(part.present_count() as u32),
         })
@@ -605,6 +625,11 @@ fn head_of(game: &Match, config: &RoomConfig) -> Arc<MatchHead> {
         synced: game.module().schema().is_some(),
         public: !config.private,
     })
+}
+
+fn empty_after_ms(game: &Match, config: &RoomConfig) -> Option<u64> {
+    let asked_ms = game.module().manifest().empty_ms().map_or(0, u64::from);
+    Some(config.empty_after_ms?.max(asked_ms.min(config.empty_max_ms)))
 }
 
 fn tick_ms_of(start: &StartRecord) -> u64 {

@@ -11,6 +11,8 @@ use rookery_protocol::peer::WirePayload;
 use rookery_protocol::peer::admission::GatedMatch;
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
 
+use crate::link::last_view::EndingSeat;
+
 /// Where a player was transferred.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Moved {
@@ -29,6 +31,13 @@ pub struct GateQuestion {
     pub role: JoinRole,
     /// The client's data.
     pub data: WirePayload,
+}
+
+/// A join whose password is to be compared with the hash of its match.
+pub struct PasswordQuestion {
+    pub join: JoinId,
+    pub given: String,
+    pub hash: String,
 }
 
 /// Names one join among all of this gateway.
@@ -105,6 +114,19 @@ pub trait Listener: Send + Sync + 'static {
         self.push(message.encode(id, self.encoding()));
     }
 
+    /// Whether the client has taken back the join with this `id`.
+    fn has_aborted(&self, _id: Option<i64>) -> bool {
+        false
+    }
+
+    /// Has a password checked. The result reaches the link later.
+    ///
+    /// # Errors
+    /// Why it is not checked.
+    fn ask_password(self: &Arc<Self>, _question: PasswordQuestion) -> Result<(), Refusal> {
+        Err(no_passwords())
+    }
+
     /// Has the gate `join` called, whose answer reaches the link later.
     ///
     /// # Errors
@@ -116,6 +138,20 @@ pub trait Listener: Send + Sync + 'static {
     /// Refuses a request for a seat.
     fn refuse_join(self: &Arc<Self>, match_id: MatchId, id: Option<i64>, refusal: Refusal);
 
+    /// Refuses a request for a seat, of a client that may have the outputs up to `since`. If the match is over, such a client gets its last
+    /// view instead.
+    fn refuse_join_since(self: &Arc<Self>, match_id: MatchId, id: Option<i64>, _since: Option<u64>, refusal: Refusal) {
+        self.refuse_join(match_id, id, refusal);
+    }
+
+    /// Fetches a seat's last view from the node on which its match has ended, and then ends the seat.
+    fn end_with_last_view(&self, _owner: &NodeLife, seat: EndingSeat<Self>)
+    where
+        Self: Sized,
+    {
+        seat.end(None);
+    }
+
     /// Refuses a request. Without a request number the client gets an `error` push.
     fn refuse(&self, id: Option<i64>, refusal: Refusal) {
         self.send(id, &ServerMessage::Error(refusal));
@@ -125,4 +161,15 @@ pub trait Listener: Send + Sync + 'static {
 /// The refusal of a join that has to pass a gate where none can be called.
 pub(crate) fn no_gates() -> Refusal {
     Refusal::new(ErrorCode::Unavailable, "this node calls no gates")
+}
+
+pub(crate) fn no_passwords() -> Refusal {
+    Refusal::new(ErrorCode::Unavailable, "this node checks no passwords")
+}
+
+/// `how` is for programs, and `reason` for players.
+pub(crate) fn password_refusal(how: &str, reason: &str) -> Refusal {
+    Refusal::new(ErrorCode::MatchRefused, reason)
+        .with("reason", reason)
+        .with("password", how)
 }

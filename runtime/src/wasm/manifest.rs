@@ -87,6 +87,12 @@ impl Manifest {
         accepts.is_none_or(|(_, value)| value.trim().eq_ignore_ascii_case("any"))
     }
 
+    /// Whether a player whose inputs keep failing is removed, and not only slowed down.
+    pub fn removes_failing_players(&self) -> bool {
+        let asked = self.extra.iter().rfind(|(key, _)| key == "failing-players");
+        asked.is_some_and(|(_, value)| value.trim().eq_ignore_ascii_case("remove"))
+    }
+
     /// The pace of its inputs; none if they are applied as they come.
     pub fn pace(&self) -> Option<StepRule> {
         StepRule::of_manifest(&self.extra, self.tick_hz).ok().flatten()
@@ -125,9 +131,29 @@ impl Manifest {
         self.millis(CPU_KEYS[1])
     }
 
+    /// How long the author wants a match to stay while it is empty.
+    pub fn empty_ms(&self) -> Option<u32> {
+        self.millis("empty-ms")
+    }
+
+    /// Whether players whose grace period has run out still belong to their match.
+    pub fn comes_back(&self) -> bool {
+        self.value("come-back")
+            .is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    /// Nobody gets a new seat while this timer is set.
+    pub fn start_timer(&self) -> Option<u32> {
+        self.value("start-timer")?.parse().ok()
+    }
+
     pub(super) fn millis(&self, key: &str) -> Option<u32> {
+        self.value(key)?.parse().ok().filter(|ms| *ms > 0)
+    }
+
+    fn value(&self, key: &str) -> Option<&str> {
         let (_, value) = self.extra.iter().rfind(|(name, _)| name == key)?;
-        value.trim().parse().ok().filter(|ms| *ms > 0)
+        Some(value.trim())
     }
 
     /// A summary for the author, in one line.

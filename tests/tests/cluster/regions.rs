@@ -6,7 +6,7 @@ use rookery_client::Rookery;
 use rookery_test_proxy::{Proxy, Speed, Trouble};
 use rookery_tests::harness::placed::{command, metric_becomes, pair};
 use rookery_tests::harness::{
-    BANK, Builder, Client, Database, Encoding, Network, Relays, SqlConnection, TestCluster, Weather, bundled,
+    Account, BANK, Builder, Client, Database, Encoding, Network, Relays, SqlConnection, TestCluster, Weather, bundled,
     eventually, mirror, publish_script,
 };
 use serde_json::json;
@@ -110,11 +110,16 @@ async fn duties_move_to_the_database_and_matches_stay_near_their_players() {
     .await;
 
     let guest = async |node| cluster.node(node).guest(Encoding::Json).await;
-    let (ana, ben, cleo) = (guest(1).await, guest(0).await, guest(0).await);
+    let account = Account::guest(cluster.node(0).client_address()).await;
+    let open = async || Client::open(cluster.node(0).client_address(), Encoding::Json, &account).await;
+    let (ana, ben, cleo) = (guest(1).await, open().await, guest(0).await);
     let fuller = quick(&ana, "arena").await;
     assert_eq!(quick(&ben, "arena").await, fuller, "a far match is better than none");
     let near = ben.create("arena").await;
     assert_eq!(quick(&cleo, "arena").await, near);
+    let reloaded = open().await;
+    let back = reloaded.ask("match.quick", json!({"module": "arena", "resume": true}));
+    assert_eq!(back.await.unwrap()["match"], fuller, "his seat is far away");
     let copied = ben.create("mirror").await;
     eventually("the backup is in the nearer region", async || {
         pair(&cluster, 0, &copied).await == (0, 1)

@@ -23,8 +23,11 @@ export default class Arena implements Match<Types> {
     // Each ship makes one step in each tick, however unevenly its inputs arrive. Sending more of them makes nobody faster.
     pace: true,
     maxPlayers: 64,
+    comeBack: true,
+    joinsAwait: "start",
     durability: "replicated",
     accepts: "namespace",
+    failingPlayers: "remove",
   };
   static schema = State;
   static inputs = Inputs;

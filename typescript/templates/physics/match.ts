@@ -30,8 +30,10 @@ export default class Football implements Match<Types> {
     // Each player makes one step in each tick, however unevenly their inputs arrive.
     pace: true,
     maxPlayers: 8,
+    joinsAwait: "start",
     durability: "replicated",
     accepts: "namespace",
+    failingPlayers: "remove",
   };
   static schema = State;
   static inputs = Inputs;

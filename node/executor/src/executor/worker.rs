@@ -489,6 +489,7 @@ impl Worker {
                 RoomEffect::Reserved(_) if owned.is_paused(|| self.fence.holds()) => {}
                 RoomEffect::Reserved(reply) => drop(reply.send(Ok(()))),
                 RoomEffect::Log { level, line } => self.callbacks.log(match_id, owned.room.module(), level, line),
+                RoomEffect::LogFor(visitor) => self.callbacks.log_for(match_id, visitor),
                 RoomEffect::Keep(taken) => self.callbacks.keep_recording(match_id, *taken),
                 RoomEffect::RollBack => self.callbacks.roll_back(match_id),
                 RoomEffect::Failure(failure) => self.callbacks.call_failed(match_id, owned.room.module(), &failure),
@@ -528,6 +529,12 @@ impl Worker {
     }
 
     fn flush_room(&mut self, slot: usize) {
+        // Before the frames: a player who hears that they have left must not be led back.
+        if let Some(Some(owned)) = self.rooms.get_mut(slot)
+            && let Some(holds) = owned.room.take_holds()
+        {
+            self.threads.seats.lock().set(owned.room.id(), holds);
+        }
         self.flush_replicated(slot);
         self.write(slot);
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
@@ -635,6 +642,10 @@ impl Worker {
         let match_id = owned.room.id();
         owned.hand_out_tape(&*self.callbacks);
         self.callbacks.tape_ended(match_id);
+        self.threads
+            .seats
+            .lock()
+            .remove(self.clock.as_millis() as u64, match_id);
         let home = self.threads.home_of(match_id);
         if home.listings().remove(&match_id).is_some() {
             self.callbacks.match_gone(match_id);
