@@ -20,6 +20,8 @@ export class Life {
   matches = new Set();
   /** @type {Map<string, Promise<void>>} */
   #stages = new Map();
+  /** @type {Set<string>} The types of the messages so far. */
+  #seen = new Set();
   #isTroubled = false;
 
   /**
@@ -63,7 +65,10 @@ export class Life {
     if (!press.startsWith("player")) return;
     this.note(`the ${stage} of ${match} waits`);
     // The joins arrive meanwhile.
-    if (stage === "start") await sleep(this.random.fork(stage).between(0, PASSING_MS));
+    if (stage === "start") {
+      await within(GRACE_MS, () => this.#seen.has("match.join") || this.#seen.has("match.quick"));
+      await sleep(this.random.fork(stage).between(0, PASSING_MS));
+    }
     await this.#reach(stage);
     this.note(`the ${stage} of ${match} goes on`);
   }
@@ -76,7 +81,7 @@ export class Life {
     if (page?.fault === "abort" && page.stage === "play")
       first.line.on("heard", ({ type }) => type === "match.joined" && this.#troublePage());
     if (way === "queue") {
-      await this.#until("the player has a ticket", () => this.hasTicket);
+      await this.#until("the player has a ticket", () => this.#seen.has("queue.joined"));
       await this.#reach("queue");
     } else await this.#until("the player has a seat", () => this.#isCalm() && this.#playing("player"));
     // The partner of quick play follows an invitation.
@@ -159,9 +164,7 @@ export class Life {
     const { studio, victim } = this.wave;
     const random = this.random.fork(`tab ${this.tabs.length}`);
     const tab = new Tab(this, who, () => (who === "player" && this.plan.node && victim.isListed ? victim : studio.any(random)));
-    tab.line.on("heard", ({ type }) => {
-      this.hasTicket ||= type === "queue.joined";
-    });
+    for (const way of ["sent", "heard"]) tab.line.on(way, ({ type }) => this.#seen.add(type));
     this.tabs.push(tab);
     return tab;
   }
@@ -171,7 +174,8 @@ export class Life {
     if (!game.current) return undefined;
     let said = null;
     await within(STEP_MS, async () => {
-      said = await inTime(STEP_MS, game.current());
+      const { seats, lapsed, reserved, tickets } = await inTime(STEP_MS, game.current());
+      said = { seats, lapsed, reserved, tickets };
       return fits(said);
     });
     return said;
