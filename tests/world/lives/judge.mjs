@@ -48,11 +48,12 @@ function* arrival({ plan, stuck, tabs, match, aborted }, rows) {
   if (!aborted && rows.some(({ result }) => result.absent.length > 0)) yield ["stranded", "a reserved seat was given up"];
   for (const tab of tabs) {
     const { stage, fault } = (tab.who === "player" && plan.page) || {};
+    // Of two pages one plays on. The other may lose its ticket, its join or its seat to that one.
     const isSuperseded = tabs.some((other) => other !== tab && other.who === tab.who && other.over === "ended");
     // A page that opens during the end may find the match over.
     const isLate = stage === "end" && tab.name === "player 2";
     const ends = ["ended", ...(isSuperseded ? ["replaced"] : []), ...(stage === "end" && fault === "abort" ? ["left"] : [])];
-    const excuses = [...(isSuperseded ? ["queue.expired"] : []), ...(isLate || tab.over === "replaced" ? ["match.closed"] : [])];
+    const excuses = [...(isSuperseded ? ["queue.expired", "forbidden"] : []), ...(isLate || tab.over === "replaced" ? ["match.closed"] : [])];
     const error = tab.errors.find(({ retry }) => !retry);
     if (error && !excuses.includes(error.code)) yield ["stranded", `${tab.name} was refused with ${error.code}`];
     if (!tab.match && (error || isLate)) continue;
