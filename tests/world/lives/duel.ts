@@ -47,7 +47,7 @@ export default class {
     const join = this.joins.find((join) => join.seat === seat) as Join;
     join.left = reason;
     this.state.seats.delete(seat);
-    if (reason === "left" && join.id in this.teams) ctx.openBackfill(1);
+    if (reason === "left" && join.id in this.teams) ctx.openBackfill(2 - this.state.seats.size);
   }
 
   message(ctx: Context, seat: Seat, input: "step" | "finish") {
@@ -62,7 +62,7 @@ export default class {
     if (signal.topic === "match.ending" && signal.reason !== "finished") this.finish(ctx);
     if (signal.topic === "invitee.absent") {
       this.absent.push(signal.player_id);
-      ctx.openBackfill(1);
+      ctx.openBackfill(2 - this.state.seats.size);
     }
   }
 

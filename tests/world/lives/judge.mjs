@@ -53,7 +53,10 @@ function* arrival({ plan, stuck, tabs, match, aborted }, rows) {
     // A page that opens during the end may find the match over.
     const isLate = stage === "end" && tab.name === "player 2";
     const ends = ["ended", ...(isSuperseded ? ["replaced"] : []), ...(stage === "end" && fault === "abort" ? ["left"] : [])];
-    const excuses = [...(isSuperseded ? ["queue.expired", "forbidden"] : []), ...(isLate || tab.over === "replaced" ? ["match.closed"] : [])];
+    const excuses = [
+      ...(isSuperseded ? ["queue.expired", "forbidden"] : []),
+      ...(isLate || tab.over === "replaced" ? ["match.closed"] : []),
+    ];
     const error = tab.errors.find(({ retry }) => !retry);
     if (error && !excuses.includes(error.code)) yield ["stranded", `${tab.name} was refused with ${error.code}`];
     if (!tab.match && (error || isLate)) continue;

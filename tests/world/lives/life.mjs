@@ -99,8 +99,10 @@ export class Life {
   }
 
   async #end() {
-    // Some duels end during the wave's fault, on whichever nodes they are.
-    if (!this.plan.node && this.random.chance(0.5)) await this.wave.struck;
+    // Some duels end during the wave's fault, on whichever nodes they are. A last state dies with its node, so no page is away from
+    // an end before a kill.
+    const isExposed = this.wave.fault === "kill" && this.plan.page?.stage === "end";
+    if (!this.plan.node && (isExposed || this.random.chance(0.5))) await this.wave.struck;
     await this.#reach("end");
     await this.#until("the partner has finished the duel", () => !this.#playing("partner") || this.#send("partner", "finish"));
     await this.#until("all pages have heard the end", () => this.#isCalm() && !this.tabs.some(({ isPlaying }) => isPlaying));

@@ -1,13 +1,11 @@
 // Plays the waves of one seed on a cluster of its own, and reads the books.
 
-import { once } from "node:events";
-import { createServer } from "node:http";
-import { json } from "node:stream/consumers";
 import { Random } from "../../launch/random.mjs";
 import { within } from "../../launch/waiting.mjs";
 import { Postgres, storeUrl } from "../rig/postgres.mjs";
 import { say } from "../rig/site.mjs";
 import { Studio } from "../rig/studio.mjs";
+import { serve } from "./endpoint.mjs";
 import { planWaves } from "./plan.mjs";
 import { Wave } from "./wave.mjs";
 
@@ -17,18 +15,11 @@ const CLOSING_MS = 30_000;
 export async function playSeed(seed, site, { client, games, options }) {
   /** @type {Wave | undefined} */
   let wave;
-  const endpoint = createServer(async (request, response) => {
-    const call = await json(request).catch(() => ({}));
-    await wave?.lives.find(({ plan }) => plan.number === call.life)?.asked(call);
-    response.end();
-  });
-  await once(endpoint.listen(0, "127.0.0.1"), "listening");
-  site.onClose(() => endpoint.close().closeAllConnections());
-
+  const endpoint = await serve(site, (call) => wave?.lives.find(({ plan }) => plan.number === call.life)?.asked(call));
   const database = await new Postgres(site, "postgres").startEmpty();
   const studio = await Studio.create(site, { games, binary: options.binary, url: storeUrl(database) });
   delete studio.settings["endpoints.studio.events"];
-  studio.settings["endpoints.test.url"] = `http://127.0.0.1:${endpoint.address().port}`;
+  studio.settings["endpoints.test.url"] = endpoint;
   if (options.short) studio.settings["cluster.timing"] = "short";
   await studio.open();
 
