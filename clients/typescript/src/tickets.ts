@@ -11,6 +11,9 @@ import { IGNORE, onAbort } from "./signals.js";
 
 export type Matched = Pushes["queue.matched"];
 
+/** How often a match that is `unavailable` is asked for its reserved seat. The other players wait for this one. */
+const JOIN_TRIES = 3;
+
 interface Caller {
   /** Joins the match, and resolves the call with it. */
   join(match: string): Promise<void>;
@@ -97,15 +100,17 @@ export class Tickets {
     return entry;
   }
 
-  async #join(entry: Entry, caller: Caller, match: string): Promise<void> {
+  async #join(entry: Entry, caller: Caller, match: string, tries = JOIN_TRIES): Promise<void> {
     const { ticket } = entry;
     try {
       await caller.join(match);
       entry.ticket = "";
       this.#drop(entry, caller);
     } catch (error) {
+      const code = error instanceof RookeryError ? error.code : "";
+      if (code === "unavailable" && tries > 1) return this.#join(entry, caller, match, tries - 1);
       // A match that was formed and lost before the player came puts the ticket back into the queue.
-      const isLost = error instanceof RookeryError && error.code.startsWith("match.") && error.code !== "match.refused";
+      const isLost = code.startsWith("match.") && code !== "match.refused";
       const status = isLost && (await this.server.request("queue.status", { ticket }).catch(IGNORE));
       if (!status || status.state === "expired" || !entry.ticket || caller.signal?.aborted) this.#drop(entry, caller, error);
       else if (entry.match === match) entry.match = "";

@@ -119,7 +119,7 @@ namespace Rookery
             }));
         }
 
-        private void Join(Entry entry, Caller caller, string match)
+        private void Join(Entry entry, Caller caller, string match, int tries = 3)
         {
             var (ticket, joined) = (entry.Ticket, caller.Join(match));
             joined.Then(error =>
@@ -129,6 +129,11 @@ namespace Rookery
                     entry.Ticket = "";
                     Forget(entry, caller);
                     caller.Result.Resolve(joined.Result);
+                }
+                else if (error is RookeryException { Code: "unavailable" } && tries > 1)
+                {
+                    // The other players wait for this one, so the reserved seat is not given up at once.
+                    Join(entry, caller, match, tries - 1);
                 }
                 else if (error is RookeryException { Code: not "match.refused" } refusal && refusal.Code.StartsWith("match.", StringComparison.Ordinal))
                 {

@@ -810,13 +810,11 @@ fn a_trap_leaves_the_hosts_part_as_if_the_guest_had_not_been_asked() {
     assert_eq!(applied.log, [(LogLevel::Info, "kept".to_owned())]);
     let after = stage.game.part();
     assert_eq!(after.comparable(), before.comparable());
-    let expected = HostPart {
-        event_no: before.event_no + 1,
-        now_ms: 10,
-        traps: [(stage.failure().kind, 1)].into(),
-        traps_at_ms: [10].into(),
-        ..before
-    };
+    let mut expected = before;
+    expected.event_no += 1;
+    expected.now_ms = 10;
+    expected.traps = [(stage.failure().kind, 1)].into();
+    expected.traps_at_ms = [10].into();
     assert_eq!(*after, expected);
     assert!(!stage.game.is_running());
 
@@ -905,8 +903,9 @@ fn saving_changes_nothing_in_the_hosts_part() {
     let mut stage = Stage::started(&guest);
     let before = stage.game.part().clone();
     assert_eq!(stage.save().unwrap(), Bytes::from_static(b"state"));
-    let event_no = before.event_no + 1;
-    assert_eq!(*stage.game.part(), HostPart { event_no, ..before });
+    let mut expected = before;
+    expected.event_no += 1;
+    assert_eq!(*stage.game.part(), expected);
     stage.apply(Event::Signal {
         topic: Topic::MatchResumed { reason: String::new() },
     });
