@@ -113,6 +113,20 @@ test("calls of queue that ask for the same share the ticket, and another one rep
   assert.deepEqual([first.is, ...later.map(({ is }) => is)], ["aborted", "AbortError", "done"]);
 });
 
+test("queue asks three times for a reserved seat whose match is unavailable", async () => {
+  const browser = new Browser();
+  const [game, outcomes] = [await browser.guest(), [] as string[]];
+  for (const refusals of [2, 3]) {
+    const queue = watch(game.queue("duel"));
+    await browser.clock.pass(1000);
+    browser.cluster.unavailableJoins = refusals;
+    browser.cluster.formMatches();
+    await browser.clock.pass(1000);
+    outcomes.push(queue.is);
+  }
+  assert.deepEqual(outcomes, ["done", "unavailable"]);
+});
+
 /** One client whose calls a seed decides, with what must hold for them in the end. */
 async function interleave(seed: number): Promise<void> {
   const browser = new Browser(seed);

@@ -10,7 +10,7 @@ use rookery_protocol::peer::admission::{Dismissal, GateVerdict, GatedMatch, abor
 
 use super::delivery::send_missed;
 use super::requests::PendingKind;
-use super::{MatchLink, Uplink};
+use super::{MatchLink, RESEND_AFTER_MS, Uplink};
 use crate::listener::{GateQuestion, JoinId, Listener, PasswordQuestion, password_refusal};
 
 impl<L: Listener> MatchLink<L> {
@@ -111,6 +111,8 @@ impl<L: Listener> MatchLink<L> {
         match answer {
             Ok(verdict) => {
                 (pending.verdict, pending.sent_at_ms) = (Some(verdict), now_ms);
+                // Otherwise a client could hear of a time-out while the match seats them.
+                pending.until_ms = pending.until_ms.max(now_ms + 2 * RESEND_AFTER_MS);
                 self.send_pending(now_ms, req, &self.pending[&req], uplink);
             }
             Err(refusal) => self.refuse_pending(req, refusal),

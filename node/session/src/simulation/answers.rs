@@ -1,4 +1,4 @@
-//! What a client hears of an input with an `id` that is lost, dropped or repeated.
+//! What a client hears of a request with an `id` that is lost, late, dropped or repeated.
 
 use rookery_executor::room::RoomConfig;
 use rookery_test_guest::Guest;
@@ -31,6 +31,24 @@ impl Asking {
         let mut asking = Self { room, gateway, client };
         asking.answers(0);
         asking
+    }
+
+    fn join(&mut self, id: Option<i64>) {
+        let options = JoinOptions {
+            role: JoinRole::Player,
+            ctx: WirePayload::Absent,
+            moved_from: None,
+            returning: None,
+            password: None,
+            via: None,
+        };
+        let request = SeatRequest {
+            session: Arc::clone(&self.client),
+            id,
+            options,
+            reply: None,
+        };
+        self.gateway.link.join(0, request, &self.gateway.uplink);
     }
 
     fn send(&mut self, id: Option<i64>, n: Option<u64>) {
@@ -84,21 +102,7 @@ fn an_input_that_is_lost_with_a_connection_is_refused_soon() {
 #[test]
 fn an_input_behind_a_second_join_is_answered() {
     let mut asking = Asking::new();
-    let options = JoinOptions {
-        role: JoinRole::Player,
-        ctx: WirePayload::Absent,
-        moved_from: None,
-        returning: None,
-        password: None,
-        via: None,
-    };
-    let request = SeatRequest {
-        session: Arc::clone(&asking.client),
-        id: None,
-        options,
-        reply: None,
-    };
-    asking.gateway.link.join(0, request, &asking.gateway.uplink);
+    asking.join(None);
     asking.send(Some(1), None);
     assert!(asking.answers(1).is_empty());
     assert_eq!(asking.answers(500), ["match.input_failed"]);
@@ -112,4 +116,22 @@ fn a_failed_input_that_is_repeated_gets_the_same_answer() {
     assert_eq!(asking.answers(500), ["match.input_failed"]);
     asking.send(Some(2), Some(1));
     assert_eq!(asking.answers(501), ["match.input_failed"]);
+}
+
+#[test]
+fn a_join_that_passes_its_check_at_the_last_moment_waits_for_the_owner() {
+    let mut asking = Asking::new();
+    asking.join(Some(1));
+    let GatewayNode { link, uplink, .. } = &mut asking.gateway;
+    let join = uplink.queue.lock().drain(..).find_map(|(_, up)| match up.body {
+        rookery_protocol::peer::UpBody::Join(request) => Some(crate::listener::JoinId {
+            match_id: link.match_id(),
+            stream: up.stream,
+            req: request.req,
+        }),
+        _ => None,
+    });
+    link.password_checked(14_990, join.unwrap(), Ok(()), &*uplink);
+    link.wake(15_010, &*uplink);
+    assert_eq!(asking.answers(15_020), ["match.joined"]);
 }
