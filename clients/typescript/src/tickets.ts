@@ -109,6 +109,8 @@ export class Tickets {
     } catch (error) {
       const code = error instanceof RookeryError ? error.code : "";
       if (code === "unavailable" && tries > 1) return this.#join(entry, caller, match, tries - 1);
+      // Another page of the player has the seat, and would lose it with the ticket.
+      if (code === "forbidden") entry.ticket = "";
       // A match that was formed and lost before the player came puts the ticket back into the queue.
       const isLost = code.startsWith("match.") && code !== "match.refused";
       const status = isLost && (await this.server.request("queue.status", { ticket }).catch(IGNORE));

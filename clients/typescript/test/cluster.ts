@@ -101,8 +101,8 @@ export class Cluster {
   readonly connections = new Set<Connection>();
   readonly families: Family[] = [];
   guests = 0;
-  /** How many of the next joins are refused for now. */
-  unavailableJoins = 0;
+  /** The codes with which the next joins are refused. */
+  joinRefusals: string[] = [];
   /** How many sign-ins were revoked because a refresh token was shown again. */
   reuses = 0;
   /** The seats by `match player`. */
@@ -250,7 +250,8 @@ export class Cluster {
         return [];
       case "match.join":
       case "match.quick": {
-        if (this.unavailableJoins-- > 0) return { type: "error", code: "unavailable", message: "", retry: true };
+        const refusal = this.joinRefusals.shift();
+        if (refusal) return refuse(refusal);
         const taken = { ...(seat ?? { seat: ++this.#count, n: 0 }), connection };
         this.seats.set(`${match} ${player}`, taken);
         const joined = { match, module: "x", seat: taken.seat, seq: 1, n: taken.n, at: 0, players: [], codec: "json", tick_hz: 0 };

@@ -113,18 +113,18 @@ test("calls of queue that ask for the same share the ticket, and another one rep
   assert.deepEqual([first.is, ...later.map(({ is }) => is)], ["aborted", "AbortError", "done"]);
 });
 
-test("queue asks three times for a reserved seat whose match is unavailable", async () => {
+test("queue asks three times for a reserved seat whose match is unavailable, and leaves one that another page has taken", async () => {
   const browser = new Browser();
   const [game, outcomes] = [await browser.guest(), [] as string[]];
-  for (const refusals of [2, 3]) {
+  for (const refusals of [Array(2).fill("unavailable"), ["forbidden"], Array(3).fill("unavailable")]) {
     const queue = watch(game.queue("duel"));
     await browser.clock.pass(1000);
-    browser.cluster.unavailableJoins = refusals;
+    browser.cluster.joinRefusals = refusals;
     browser.cluster.formMatches();
     await browser.clock.pass(1000);
-    outcomes.push(queue.is);
+    outcomes.push(`${queue.is} ${browser.cluster.heard.filter(({ type }) => type === "queue.leave").length}`);
   }
-  assert.deepEqual(outcomes, ["done", "unavailable"]);
+  assert.deepEqual(outcomes, ["done 0", "forbidden 0", "unavailable 1"]);
 });
 
 /** One client whose calls a seed decides, with what must hold for them in the end. */

@@ -26,9 +26,6 @@ const MOVING_MAX: usize = 16;
 /// How long players have to be notified of the end of a match.
 const END_NOTICE_MS: u64 = 500;
 
-/// How long the node stays after a match has ended on it. Only it has the last state for players who are changing nodes just then.
-const LAST_VIEWS_MS: u64 = 5_000;
-
 /// How long a node must see no other node before it counts as alone, because the view of the members may be wrong for a moment.
 const ALONE_AFTER_MS: u64 = 2_000;
 
@@ -102,9 +99,9 @@ impl Drain {
         }
     }
 
-    /// Notes when the last match with seated players ended on the node.
-    fn note_end(&mut self, at_ms: u64) {
-        self.serves_views_until_ms = at_ms + LAST_VIEWS_MS;
+    /// Has the node stay, within its deadline: only it has the last state of the matches that have ended on it.
+    fn serve_views_until(&mut self, at_ms: u64) {
+        self.serves_views_until_ms = at_ms;
     }
 
     /// Decides what to do next, given what is still on the node.

@@ -502,10 +502,10 @@ impl Executor {
         ended.view_of(player, since)
     }
 
-    /// How long ago the last match with seated players ended here.
-    pub fn since_last_end_ms(&self) -> Option<u64> {
-        let kept_ms = self.threads.last_views.lock().last_kept_ms()?;
-        Some((self.clock_start.elapsed().as_millis() as u64).saturating_sub(kept_ms))
+    /// For how much longer players are likely to come for the last state of a match that has ended here.
+    pub fn last_views_awaited_for_ms(&self) -> u64 {
+        let now_ms = self.clock_start.elapsed().as_millis() as u64;
+        self.threads.last_views.lock().awaited_for_ms(now_ms)
     }
 
     /// A match as the matchmaker sees it; none if it is not here, is paused, or asks for no players.

@@ -16,6 +16,10 @@ use rookery_runtime::matches::part::HostPart;
 /// A client needs up to 12.5 s to find its connection dead, and some more for the next.
 const KEPT_MS_MIN: u64 = 30_000;
 
+/// How long a draining node stays after an end: for players who are changing nodes just then, and for one who is known to be away.
+const AWAITED_MS: u64 = 5_000;
+const AWAY_AWAITED_MS: u64 = 15_000;
+
 /// Some thousands of small matches. Those whose time ends first are dropped first.
 const BYTES_MAX: usize = 16 << 20;
 
@@ -29,6 +33,7 @@ pub struct EndedMatch {
     /// An encoded [`HostPart`].
     pub part: Bytes,
     pub grace_ms: u64,
+    pub has_away_seat: bool,
     /// The latest inputs that had no effect: seat, number and reason.
     pub failed: Vec<(Seat, u64, &'static str)>,
 }
@@ -39,7 +44,7 @@ pub struct LastViews {
     matches: BTreeMap<(u64, MatchId), EndedMatch>,
     until_ms: BTreeMap<MatchId, u64>,
     bytes: usize,
-    last_kept_ms: Option<u64>,
+    awaited_until_ms: u64,
 }
 
 impl LastViews {
@@ -48,7 +53,12 @@ impl LastViews {
         if self.until_ms.contains_key(&match_id) || ended.part.len() > BYTES_MAX / 2 {
             return;
         }
-        self.last_kept_ms = Some(now_ms);
+        let awaited_ms = if ended.has_away_seat {
+            AWAY_AWAITED_MS
+        } else {
+            AWAITED_MS
+        };
+        self.awaited_until_ms = self.awaited_until_ms.max(now_ms + awaited_ms);
         let until_ms = now_ms + ended.grace_ms.max(KEPT_MS_MIN);
         self.bytes += ended.bytes();
         self.until_ms.insert(match_id, until_ms);
@@ -73,9 +83,9 @@ impl LastViews {
         true
     }
 
-    /// When the newest match was kept.
-    pub fn last_kept_ms(&self) -> Option<u64> {
-        self.last_kept_ms
+    /// For how much longer players are likely to come for a view.
+    pub fn awaited_for_ms(&self, now_ms: u64) -> u64 {
+        self.awaited_until_ms.saturating_sub(now_ms)
     }
 
     pub fn get(&self, now_ms: u64, match_id: MatchId) -> Option<EndedMatch> {
@@ -127,6 +137,7 @@ mod tests {
             },
             part: vec![0; bytes].into(),
             failed: Vec::new(),
+            has_away_seat: grace_ms > 0,
             grace_ms,
         };
         let mut views = LastViews::default();
@@ -134,6 +145,7 @@ mod tests {
         for number in 1..=5 {
             views.keep(number as u64, id(number), ended(BYTES_MAX / 4, 0));
         }
+        assert_eq!(views.awaited_for_ms(0), AWAY_AWAITED_MS);
         let kept = |now_ms| Vec::from_iter((0..=5).filter(|number| views.get(now_ms, id(*number)).is_some()));
         assert_eq!((kept(KEPT_MS_MIN), kept(KEPT_MS_MIN + 5)), (vec![0, 3, 4, 5], vec![0]));
         views.keep(600_000, id(6), ended(10, 0));
@@ -141,6 +153,9 @@ mod tests {
 
         assert_eq!([5, 6].map(|number| views.renew(700_000, id(number))), [false, true]);
         assert!(views.get(700_000 + KEPT_MS_MIN - 1, id(6)).is_some());
-        assert_eq!((views.last_kept_ms(), views.bytes), (Some(700_000), 10 + OVERHEAD));
+        assert_eq!(
+            (views.awaited_for_ms(700_000), views.bytes),
+            (AWAITED_MS, 10 + OVERHEAD)
+        );
     }
 }

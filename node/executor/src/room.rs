@@ -306,6 +306,7 @@ impl Room {
             head: MatchHead::clone(&self.head),
             part: self.game.encode_part(IncludeRing::Yes),
             grace_ms: self.grace_ms,
+            has_away_seat: self.game.part().first_away_since_ms().is_some(),
             failed: self.failed_inputs.all(),
         })
     }

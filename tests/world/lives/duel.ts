@@ -47,7 +47,7 @@ export default class {
     const join = this.joins.find((join) => join.seat === seat) as Join;
     join.left = reason;
     this.state.seats.delete(seat);
-    if (reason === "left" && join.id in this.teams) ctx.openBackfill(2 - this.state.seats.size);
+    if (reason !== "timed-out" && join.id in this.teams) ctx.openBackfill(2 - this.state.seats.size);
   }
 
   message(ctx: Context, seat: Seat, input: "step" | "finish") {

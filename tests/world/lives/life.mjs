@@ -81,7 +81,7 @@ export class Life {
     if (page?.fault === "abort" && page.stage === "play")
       first.line.on("heard", ({ type }) => type === "match.joined" && this.#troublePage());
     if (way === "queue") {
-      await this.#until("the player has a ticket", () => this.#seen.has("queue.joined"));
+      await this.#until("the player has a ticket", () => this.#seen.has("queue.joined") || this.#seen.has("queue.state"));
       await this.#reach("queue");
     } else await this.#until("the player has a seat", () => this.#isCalm() && this.#playing("player"));
     // The partner of quick play follows an invitation.

@@ -146,7 +146,12 @@ namespace Rookery
                         else if (entry.Match == match) entry.Match = "";
                     });
                 }
-                else Drop(entry, caller, error);
+                else
+                {
+                    // Another client of the player has the seat, and would lose it with the ticket.
+                    if (error is RookeryException { Code: "forbidden" }) entry.Ticket = "";
+                    Drop(entry, caller, error);
+                }
             });
         }
 

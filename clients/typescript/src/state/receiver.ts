@@ -42,6 +42,8 @@ export class Receiver implements FrameReceiver {
   readonly watchers = new Set<(match: string) => void>();
   /** The channels of the current connection, by their numbers. */
   readonly #channels = new Map<number, Channel>();
+  /** The channel of the match that has ended last. Its join may be answered in the same turn, before the page can call `sync`. */
+  #ended: Channel | undefined;
 
   constructor(
     readonly errorOf: (why: Reason) => RookeryError,
@@ -53,6 +55,7 @@ export class Receiver implements FrameReceiver {
     return (heard) => {
       if (heard instanceof Uint8Array) return this.#hearFrame(heard, write, hear);
       const channel = this.#find(heard.match);
+      if (heard.type === "match.ended") this.#ended = channel;
       if (channel && ENDS.test(heard.type)) this.#channels.delete(channel.number);
       if (channel && heard.type === "match.joined") channel.isStale = true;
       hear(heard);
@@ -66,7 +69,7 @@ export class Receiver implements FrameReceiver {
 
   /** Returns the match's channel, once it has a view. */
   channelOf(match: string): Channel | undefined {
-    const channel = this.#find(match);
+    const channel = this.#find(match) ?? (this.#ended?.match === match ? this.#ended : undefined);
     return channel?.copy.frames && !channel.isStale ? channel : undefined;
   }
 

@@ -65,8 +65,8 @@ pub async fn run(context: Arc<NodeContext>, member: Arc<LocalMember>, hub: Arc<H
             has_others: !nodes.is_empty(),
         };
         facts.sessions.sort_unstable();
-        if let Some(ago_ms) = hub.matches().executor().since_last_end_ms() {
-            drain.note_end(context.now_ms().saturating_sub(ago_ms));
+        if let for_ms @ 1.. = hub.matches().executor().last_views_awaited_for_ms() {
+            drain.serve_views_until(context.now_ms() + for_ms);
         }
         drain.step(context.now_ms(), &facts, &mut effects);
         for effect in effects.drain(..) {

@@ -49,7 +49,7 @@ fn sessions_are_told_at_once_and_leave_one_after_the_other() {
 fn a_node_stays_for_players_who_come_for_the_last_state_of_a_match() {
     for (deadline_ms, has_others, stop_ms) in [(25_000, true, 6_000), (3_000, true, 3_000), (25_000, false, 1_000)] {
         let mut drain = Drain::new(deadline_ms);
-        drain.note_end(1_000);
+        drain.serve_views_until(6_000);
         let facts = Facts {
             has_others,
             ..Facts::default()
