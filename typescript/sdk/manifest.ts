@@ -83,7 +83,19 @@ function refusePrivateFields(kind: unknown): void {
 
 /** The values as engine/exports.c reads them: in the order of `DEFAULTS`, then the number of extras, then these. */
 export function manifestRow(whole: Required<Manifest>): unknown[] {
-  const { extra: own, cpuMs, stateCpuMs, backend: _, accepts, failingPlayers, pace, comeBack, emptyMs, joinsAwait: __, ...manifest } = whole;
+  const {
+    extra: own,
+    cpuMs,
+    stateCpuMs,
+    backend: _,
+    accepts,
+    failingPlayers,
+    pace,
+    comeBack,
+    emptyMs,
+    joinsAwait: __,
+    ...manifest
+  } = whole;
   const staying = { ...(comeBack && { "come-back": true }), ...(emptyMs > 0 && { "empty-ms": Math.min(emptyMs, 2 ** 32 - 1) }) };
   const budgets = { ...(cpuMs > 0 && { "cpu-ms": cpuMs }), ...(stateCpuMs > 0 && { "state-cpu-ms": stateCpuMs }) };
   const { hz = manifest.tickHz, except = [] } = typeof pace === "object" ? { ...pace } : {};

@@ -127,6 +127,38 @@ impl Manifest {
     /// [`timer`](crate::Match::timer) finishes the match or sets it again.
     ///
     /// A join waits for at most 10 s. The mock host and nodes of 0.3.0 refuse it instead.
+    ///
+    /// ```
+    /// # use rookery_sdk::prelude::*;
+    /// const LOADING: u32 = 1;
+    ///
+    /// struct Forest {
+    ///     map: Vec<u8>,
+    /// }
+    ///
+    /// impl Match for Forest {
+    ///     fn manifest() -> Manifest {
+    ///         Manifest::json("forest").start_timer(LOADING)
+    ///     }
+    ///
+    ///     fn start(ctx: &mut Context, _: &Setup) -> Result<Self, Refusal> {
+    ///         ctx.storage("maps").read(1, "forest");
+    ///         ctx.set_timer(LOADING, 5_000);
+    ///         Ok(Forest { map: Vec::new() })
+    ///     }
+    ///
+    ///     fn answer(&mut self, ctx: &mut Context, _: u32, outcome: Result<Vec<Entry>, Failure>) {
+    ///         if let Ok([map]) = outcome.as_deref() {
+    ///             self.map = map.data.to_vec();
+    ///             ctx.cancel_timer(LOADING);
+    ///         }
+    ///     }
+    ///
+    ///     fn timer(&mut self, ctx: &mut Context, _: u32) {
+    ///         ctx.finish_json(&json!({ "refused": "the map did not load" }));
+    ///     }
+    /// }
+    /// ```
     pub fn start_timer(self, id: u32) -> Self {
         self.extra("start-timer", &id.to_string())
     }

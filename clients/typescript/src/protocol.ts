@@ -454,7 +454,7 @@ export interface Requests {
     /** Whether an answer that is up to 2 s old will do. The node then asks the others once for all who send the same query. Set it when polling. Nodes of earlier versions ignore it. Default: `false`. */
     shared?: boolean;
   };
-  /** Takes a seat in a match, on whichever node it runs. Published values follow the answer. A player has at most one seat in a match. Joining again returns the same seat, which moves to the session that joined last, even if that session is the older one. The session that had the seat gets `match.kicked` with the reason `replaced`. Refused with `match.not_found`, `match.closed`, `match.full`, `match.refused`, `match.too_many`, `match.input_failed`, `forbidden`. */
+  /** Takes a seat in a match, on whichever node it runs. Published values follow the answer. A player has at most one seat in a match. Joining again returns the same seat, which moves to the session that joined last, even if that session is the older one. The session that had the seat gets `match.kicked` with the reason `replaced`. Refused with `match.not_found`, `match.closed`, `match.full`, `match.refused`, `match.too_many`, `match.input_failed`, `forbidden`, `rate_limited`. */
   "match.join": {
     /** The match's id, its name, or its room code in any letter case and with any spaces and dashes. A session may use the text that it joined by in `match.send` and `match.leave` too. */
     match: string;
@@ -462,7 +462,7 @@ export interface Requests {
     ctx?: Payload;
     /** The role to join in. Default: `player`. */
     role?: "player" | "spectator";
-    /** When rejoining, the highest `seq` without `key` that the client has received. Missed outputs follow the answer, or `match.reset` if some are no longer kept. Default: none. */
+    /** When rejoining, the highest `seq` without `key` that the client has received. Missed outputs follow the answer, or `match.reset` if some are no longer kept. If the match has just ended, a player who had a seat gets its last state and then the end. Default: none. */
     since?: number;
     /** The match's password, if it has one and the player has no seat in it. Without the right one the join is `match.refused`, and `details.password` is `needed` or `wrong`. Default: none. */
     password?: string;
@@ -477,7 +477,7 @@ export interface Requests {
     /** The match's id, or the name that the session joined by. */
     match: string;
   };
-  /** Sends an input to the match logic. Without `id` there is no answer; `match.ack` acknowledges numbered inputs. Refused with `match.not_joined`, `match.input_failed`, `unavailable`. */
+  /** Sends an input to the match logic. Without `id` there is no answer; `match.ack` acknowledges numbered inputs. Refused with `match.not_joined`, `match.input_failed`, `rate_limited`, `unavailable`. */
   "match.send": {
     /** The match's id, or the name that the session joined by. */
     match: string;

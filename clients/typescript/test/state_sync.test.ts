@@ -83,6 +83,18 @@ test("sync says why there will be no state", async () => {
   }
 });
 
+test("a match whose end comes in one turn with its join still shows its last state", async () => {
+  const stage = new Stage();
+  const { sync } = stage.module;
+  const match = await stage.join();
+  const release = match.hold();
+  stage.push({ type: "match.ended", result: null });
+  await stage.clock.pass(100);
+  const syncing = sync(match);
+  release();
+  assert.equal((await stage.done(syncing)).state.cars.get(1).name, "Ana");
+});
+
 test("a second join does not sync to the view of the first", async () => {
   const stage = new Stage();
   await stage.world();
