@@ -28,11 +28,12 @@ const THREADS_MAX: usize = 4;
 /// The nice value of the threads. Each gets a quarter of a contested processor, so that players can still sign in on a busy node.
 const NICE: i32 = 5;
 
-/// The most calls that wait: about what four threads get done within [`WAIT_MAX`].
+/// The most calls that wait: about what two threads get done within [`WAIT_MAX`].
 const WAITING_MAX: usize = 512;
 
-/// Clients give up after 8 s. A refusal must reach them before that, because they cannot repeat a registration that had no answer.
-const WAIT_MAX: Duration = Duration::from_secs(6);
+/// Enough for 200 passwords on two slow cores. A refusal must come before a join times out, after 15 s, and before clients give up,
+/// after 30 s: they cannot repeat a registration that had no answer.
+const WAIT_MAX: Duration = Duration::from_secs(14);
 
 const RETRY_MS: u64 = 1_000;
 

@@ -16,7 +16,7 @@ const QUIET: Duration = Duration::from_secs(11);
 
 const INPUT_EVERY: Duration = Duration::from_millis(5);
 
-#[tokio::main(flavor = "current_thread")]
+#[tokio::main]
 async fn main() {
     let cluster = TestCluster::start(1).await;
     cluster.publish("echo").await;
@@ -29,8 +29,12 @@ async fn main() {
         let ((), before) = beside_match(&player, &id, tokio::time::sleep(QUIET)).await;
         let (path, began) = (format!("/v1/auth/{call}"), Instant::now());
         let pupil = |number| json!({"name": format!("pupil{number}"), "password": "correct horse"});
-        let crowd = join_all((0..PLAYERS).map(|number| http.post(&path, pupil(number))));
+        // In a task of its own, so that opening its connections does not hold up the player.
+        let http = http.clone();
+        let crowd =
+            tokio::spawn(async move { join_all((0..PLAYERS).map(|number| http.post(&path, pupil(number)))).await });
         let (answers, during) = beside_match(&player, &id, crowd).await;
+        let answers = answers.expect("every call is answered");
         figures[format!("{call}_s")] = began.elapsed().as_secs_f64().into();
         figures[format!("{call}_successes")] = answers.iter().filter(|(status, _)| *status == 200).count().into();
         for (when, times) in [("before", before), ("during", during)] {

@@ -258,7 +258,7 @@ fn wrong_requests() -> Vec<(Value, &'static str)> {
             "bad_message",
         ),
         (
-            json!({"type": "match.quick", "module": "echo", "label": {"colour": 7}}),
+            json!({"type": "match.quick", "module": "echo", "label": {"colour": [7]}}),
             "bad_message",
         ),
         (

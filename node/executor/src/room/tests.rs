@@ -546,7 +546,7 @@ fn a_room_whose_every_tick_is_cut_off_frees_seats_and_ends_when_it_is_empty() {
     let guest = Guest::new("looper").ticking(20).on("tick", "(loop $again (br $again))");
     let engine = Engine::new(EngineConfig::default()).unwrap();
     let mut room = room_of(&engine.compile(&guest.component()).unwrap());
-    room.config.empty_after_ms = Some(1_000);
+    room.empty_after_ms = Some(1_000);
     let seat = join(&mut room, "a", 1);
     room.mark_away(0, seat, &mut Vec::new());
     let mut failed = 0;
