@@ -176,7 +176,7 @@ pub mod hosting {
     pub mod moving { pub use rookery_hosting::moving::{hand_over, prepare, take}; }
     pub mod owner {
         pub use rookery_executor::Executor;
-        pub mod capacity { pub use rookery_executor::capacity::{Capacity, FULL, Reservation, Reserve, Usage, matches_max, watch}; }
+        pub mod capacity { pub use rookery_hosting::owner::capacity::{Capacity, FULL, Reservation, Reserve, Usage, matches_max, watch}; }
         pub mod executor { pub use rookery_executor::executor::{Callbacks, EffectOf, Executor, Frozen, ImageToSave, Listing, NewMatch,
             Origin, Restored, Seats, Switch}; }
         pub mod fence { pub use rookery_executor::fence::{Fence, Holds}; }

@@ -28,7 +28,7 @@ class Patient extends Room {
 test("a timer in `start` keeps players out only if the manifest says so, and not for ever", () => {
   assertEqual(new MockHost(Room, { params: 1_000 }).join("ana"), 1);
   const [host, stalled] = [new MockHost(Patient, { params: 1_000 }), new MockHost(Patient, { params: 60_000 })];
-  assertThrows(() => host.join("ana"), /has not finished/);
+  assertThrows(() => host.join("ana"), "has not finished");
   for (const one of [host, stalled]) one.advance(30_000);
   host.join("ana");
   assertEqual([host.result, stalled.result], [undefined, { refused: "the match did not start in time" }]);
@@ -37,13 +37,13 @@ test("a timer in `start` keeps players out only if the manifest says so, and not
 test("with `comeBack` a player whose grace period ran out enters a closed match, in their team", () => {
   const [host, strict] = [new MockHost(Patient), new MockHost(Room)];
   for (const one of [host, strict]) one.leave(one.join("ana", { team: 1 }), "timed-out");
-  assertThrows(() => strict.join("ana"), /closed/);
+  assertThrows(() => strict.join("ana"), "closed");
   host.leave(host.join("ana"));
   assertEqual(host.game.joins, [
     ["mock", 1, undefined],
     ["mock", 1, 1],
   ]);
-  assertThrows(() => host.join("ana"), /closed/);
+  assertThrows(() => host.join("ana"), "closed");
 });
 
 test("a label's values become texts, and its limits throw", () => {
@@ -51,7 +51,7 @@ test("a label's values become texts, and its limits throw", () => {
   const seat = host.join("ana");
   host.message(seat, { open: false, round: 2, name: "é".repeat(128) });
   assertEqual(host.node.label, { open: "false", round: "2", name: "é".repeat(128) });
-  assertThrows(() => host.message(seat, { name: "é".repeat(129) }), /`name` of a label has at most 256 bytes/);
-  assertThrows(() => host.message(seat, { name: null }), /not null/);
-  assertThrows(() => host.message(seat, { ...Array(17).fill("") }), /at most 16 keys/);
+  assertThrows(() => host.message(seat, { name: "é".repeat(129) }), "`name` of a label has at most 256 bytes");
+  assertThrows(() => host.message(seat, { name: null }), "not null");
+  assertThrows(() => host.message(seat, { ...Array(17).fill("") }), "at most 16 keys");
 });

@@ -2,7 +2,6 @@
 //! threads that run the rooms, and the lease under which a node owns matches. It calls the match runtime for the match
 //! logic itself. On which node a match runs is decided elsewhere: by `create`, `moving` and `takeover`.
 
-pub mod capacity;
 pub mod executor;
 pub mod fence;
 pub mod lanes;

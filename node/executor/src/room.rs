@@ -155,7 +155,8 @@ pub struct Room {
     empty_since_ms: Option<u64>,
     /// How long that may last; none for zones.
     empty_after_ms: Option<u64>,
-    waiting_joins: Vec<starting::WaitingJoin>,
+    /// The gateway, stream and number of each join that waits for `start`.
+    waiting_joins: Vec<(NodeLife, u64, u64)>,
     /// What [`Room::take_holds`] saw last: the next seat, how many people sat here, and whether the match was over.
     holds_mark: Option<(rookery_protocol::Seat, u32, bool)>,
     saving: Option<SaveSchedule>,
@@ -371,7 +372,7 @@ impl Room {
             );
         }
         match &self.match_end {
-            Some(MatchEnd::Failed { reason }) => Err(starting::failed_to_start(reason)),
+            Some(MatchEnd::Failed { reason }) => Err(failed_to_start(reason)),
             Some(MatchEnd::Ended { .. }) | None => Ok(()),
         }
     }
@@ -632,6 +633,10 @@ fn head_of(game: &Match, config: &RoomConfig) -> Arc<MatchHead> {
 fn empty_after_ms(game: &Match, config: &RoomConfig) -> Option<u64> {
     let asked_ms = game.module().manifest().empty_ms().map_or(0, u64::from);
     Some(config.empty_after_ms?.max(asked_ms.min(config.empty_max_ms)))
+}
+
+fn failed_to_start(reason: &str) -> Refusal {
+    Refusal::new(ErrorCode::ModuleInvalid, "the match failed to start").with("reason", reason)
 }
 
 fn tick_ms_of(start: &StartRecord) -> u64 {

@@ -18,6 +18,7 @@ pub mod matches;
 pub mod modules;
 pub mod moving;
 pub mod overdue_ends;
+pub mod owner;
 mod promotion;
 pub mod recordings;
 pub mod records;

@@ -7,6 +7,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use crate::owner::capacity::Capacity;
 use parking_lot::Mutex;
 use rookery_base::wire::Wire;
 use rookery_cluster::channels::DOWN;
@@ -16,7 +17,6 @@ use rookery_cluster::facts::Headroom;
 use rookery_cluster::member::{LocalMember, node_id};
 use rookery_cluster::peers::Peers;
 use rookery_executor::Executor;
-use rookery_executor::capacity::Capacity;
 use rookery_executor::fence::Fence;
 use rookery_executor::lanes::Lanes;
 use rookery_executor::saver::Saver;

@@ -35,6 +35,7 @@ use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, peer};
 
 pub use self::copies::Promotion;
 pub use self::image::CopyImage;
+use crate::owner::capacity::Capacity;
 use rookery_base::clock::boot_ms;
 use rookery_cluster::channels::REPLICATION;
 use rookery_cluster::context::NodeContext;
@@ -42,7 +43,6 @@ use rookery_cluster::facts::zone_fact;
 use rookery_cluster::member::{LocalMember, life_of, node_id};
 use rookery_config::Service;
 use rookery_executor::Executor;
-use rookery_executor::capacity::Capacity;
 use rookery_executor::fence::Fence;
 use rookery_executor::primary::{BackupChoice, KnownPages, OwnerInput, PrimaryIo, join_parts};
 use rookery_executor::room::CapturedRoom;

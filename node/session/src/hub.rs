@@ -47,6 +47,9 @@ use super::{Session, SharedLink};
 /// The most matches that wait for a lookup. A node has far fewer links.
 const LOOKUPS_MAX: usize = 65_536;
 
+/// How many seats of links fetch their last views at once. The owner decodes the whole match for each.
+const LAST_VIEWS_AT_ONCE: usize = 64;
+
 /// What a hub needs.
 pub struct HubParts {
     pub context: Arc<NodeContext>,
@@ -87,7 +90,7 @@ impl Hub {
             next_stream: AtomicU64::new(generation << 10),
             lookups,
             quick_queues: quick::QuickQueues::default(),
-            last_view_turns: tokio::sync::Semaphore::new(last_view::AT_ONCE),
+            last_view_turns: tokio::sync::Semaphore::new(LAST_VIEWS_AT_ONCE),
             renames: names::RecentRenames::default(),
             guesses: Mutex::default(),
             unsettled: Mutex::default(),

@@ -41,8 +41,8 @@ use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat, SessionId};
 use rookery_state::wire::{Frame, Kind};
 
 use self::hub::Hub;
-use self::link::last_view::EndingSeat;
 use self::link::{MatchLink, SeatRequest};
+use self::listener::LateSeat;
 use self::listener::{GateQuestion, Listener, Moved, PasswordQuestion};
 use self::settlement::Claim;
 use self::shortcut::Shortcut;
@@ -87,8 +87,8 @@ pub struct Session {
     departed: Mutex<VecDeque<MatchId>>,
     /// The ids of the joins that the client has aborted last.
     aborted: Mutex<Vec<i64>>,
-    /// Channels that wait for the seat in their match, each with the last line that the client has.
-    deferred_channels: Mutex<Vec<match_channels::DeferredChannel>>,
+    /// Channels that wait for the seat in their match, each with the last line that the client has and the time of the resume.
+    deferred_channels: Mutex<Vec<(String, u64, std::time::Instant)>>,
     /// Who checks its passwords, and the client's address.
     origin: Option<(Arc<Accounts>, IpAddr)>,
     share: Arc<PlayerShare>,
@@ -541,7 +541,7 @@ impl Listener for Session {
         }));
     }
 
-    fn end_with_last_view(&self, owner: &NodeLife, seat: EndingSeat<Self>) {
+    fn end_with_last_view(&self, owner: &NodeLife, seat: LateSeat) {
         self.hub.end_with_last_view(owner.clone(), seat);
     }
 

@@ -9,9 +9,8 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::Attachment;
 use rookery_protocol::peer::WirePayload;
 use rookery_protocol::peer::admission::GatedMatch;
+use rookery_protocol::peer::last_view::LastView;
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
-
-use crate::link::last_view::EndingSeat;
 
 /// Where a player was transferred.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,6 +45,23 @@ pub struct JoinId {
     pub match_id: MatchId,
     pub(crate) stream: u64,
     pub(crate) req: u64,
+}
+
+/// A seat whose client hears of its match's end once the last view is fetched.
+pub struct LateSeat {
+    pub(crate) match_id: MatchId,
+    pub(crate) player: PlayerId,
+    /// The client has the outputs up to this one.
+    pub(crate) since: u64,
+    pub(crate) tell: TellEnd,
+}
+
+type TellEnd = Box<dyn FnOnce(Option<&LastView>) + Send>;
+
+impl LateSeat {
+    pub(crate) fn end(self, view: Option<&LastView>) {
+        (self.tell)(view);
+    }
 }
 
 /// A client's session, as links see it. No method blocks, and none calls back into the link.
@@ -145,10 +161,7 @@ pub trait Listener: Send + Sync + 'static {
     }
 
     /// Fetches a seat's last view from the node on which its match has ended, and then ends the seat.
-    fn end_with_last_view(&self, _owner: &NodeLife, seat: EndingSeat<Self>)
-    where
-        Self: Sized,
-    {
+    fn end_with_last_view(&self, _owner: &NodeLife, seat: LateSeat) {
         seat.end(None);
     }
 

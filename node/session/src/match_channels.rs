@@ -10,9 +10,6 @@ use super::Session;
 /// How long requests for such a channel wait for its seat.
 const SEATED_WITHIN: Duration = Duration::from_secs(10);
 
-/// A channel, the last line that the client has of it, and the time of the resume.
-pub(crate) type DeferredChannel = (String, u64, Instant);
-
 impl Session {
     /// Takes these channels out of the resume.
     pub(crate) fn defer_match_channels(&self, resume: &mut Resume) {

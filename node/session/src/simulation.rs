@@ -31,8 +31,8 @@ use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::StartRecord;
 use rookery_runtime::wasm::{Engine, EngineConfig, Module};
 
-use super::link::last_view::EndingSeat;
 use super::link::{ClientInput, JoinOptions, MatchLink, Route, SeatRequest, Uplink};
+use super::listener::LateSeat;
 use super::listener::{Listener, Moved};
 
 const SEEDS: u64 = 60;
@@ -69,7 +69,7 @@ struct Client {
     /// From now on the match may be over.
     over: AtomicBool,
     /// Its seat, while that waits for the last view.
-    ending: Mutex<Option<EndingSeat<Client>>>,
+    ending: Mutex<Option<LateSeat>>,
 }
 
 impl Listener for Client {
@@ -113,7 +113,7 @@ impl Listener for Client {
             "nobody leaves in this world before its end"
         );
     }
-    fn end_with_last_view(&self, _: &NodeLife, seat: EndingSeat<Self>) {
+    fn end_with_last_view(&self, _: &NodeLife, seat: LateSeat) {
         *self.ending.lock() = Some(seat);
     }
     fn replaced(&self) {

@@ -6,7 +6,6 @@
 
 #![deny(clippy::disallowed_methods)]
 
-use rookery_protocol::NodeLife;
 use rookery_protocol::client::PayloadCodec;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{Item, JoinRequest};
@@ -15,7 +14,7 @@ use rookery_runtime::matches::event::Event;
 use rookery_runtime::matches::machine::GivenUp;
 
 use super::admission::refused;
-use super::{MatchEnd, Room};
+use super::{MatchEnd, Room, failed_to_start};
 
 /// How long a join waits. Its gateway would give it up after 15 s, and could not name the cause.
 const WAIT_MAX_MS: u64 = 10_000;
@@ -24,9 +23,6 @@ const WAIT_MAX_MS: u64 = 10_000;
 const WAITING_MAX: usize = 1_024;
 
 const REASON_CHARS_MAX: usize = 1_024;
-
-/// A join's gateway, stream and number.
-pub(super) type WaitingJoin = (NodeLife, u64, u64);
 
 impl Room {
     pub(crate) fn is_starting(&self) -> bool {
@@ -91,8 +87,4 @@ pub fn refusal_in(outcome: &[u8]) -> Option<String> {
     let text = outcome.strip_prefix(br#"{"refused":"#)?.strip_suffix(b"}")?;
     let reason: String = serde_json::from_slice(text).ok()?;
     Some(reason.chars().take(REASON_CHARS_MAX).collect())
-}
-
-pub(super) fn failed_to_start(reason: &str) -> Refusal {
-    Refusal::new(ErrorCode::ModuleInvalid, "the match failed to start").with("reason", reason)
 }

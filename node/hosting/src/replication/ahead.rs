@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
+use crate::owner::capacity::{Capacity, Reservation};
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
-use rookery_executor::capacity::{Capacity, Reservation};
 use rookery_executor::room::Rebuilt;
 use rookery_protocol::peer::replication::Changes;
 use rookery_runtime::matches::part::StartRecord;

@@ -17,7 +17,8 @@ use rookery_store::{MatchRow, MatchStatus};
 use super::Hub;
 use super::player::ending::Unrecorded;
 use crate::Session;
-use crate::link::last_view::{self, EndingSeat};
+use crate::link::last_view;
+use crate::listener::LateSeat;
 use crate::listener::Listener;
 
 /// The owner answers from memory.
@@ -34,9 +35,6 @@ pub(crate) struct Missed {
     pub(crate) player: PlayerId,
     pub(crate) since: u64,
 }
-
-/// How many seats of links fetch their views at once. The owner decodes the whole match for each.
-pub(super) const AT_ONCE: usize = 64;
 
 impl Hub {
     /// Queues what a session has missed, and the match's end. None, and nothing is queued, if nothing is kept for the player or
@@ -89,9 +87,9 @@ impl Hub {
     }
 
     /// Ends a seat whose link is behind, with its last view from `owner`.
-    pub(crate) fn end_with_last_view(self: &Arc<Self>, owner: NodeLife, seat: EndingSeat<Session>) {
+    pub(crate) fn end_with_last_view(self: &Arc<Self>, owner: NodeLife, seat: LateSeat) {
         let hub = Arc::clone(self);
-        let (target, player, since) = (seat.match_id, seat.player(), seat.since);
+        let (target, player, since) = (seat.match_id, seat.player, seat.since);
         let missed = Missed { target, player, since };
         self.context().spawn(async move {
             let fetching = async {

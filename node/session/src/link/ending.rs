@@ -97,7 +97,7 @@ impl<L: Listener> MatchLink<L> {
                 unanswered: unanswered.clone(),
             };
             match keeper {
-                Some(owner) => session.end_with_last_view(owner, ending),
+                Some(owner) => session.end_with_last_view(owner, ending.into_late()),
                 None => ending.end(None),
             }
         }

@@ -5,15 +5,15 @@ use bytes::Bytes;
 use rookery_protocol::client::{MatchJoined, ResumedMatch, ServerMessage};
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::last_view::LastView;
-use rookery_protocol::{MatchId, PlayerId, Seat};
+use rookery_protocol::{MatchId, Seat};
 
 use super::delivery::{send_missed, send_values};
 use super::seats::{LocalSeat, answer_applied};
 use super::state::{Feed, send_view};
-use crate::listener::Listener;
+use crate::listener::{LateSeat, Listener};
 
 /// A seat of a match that is over, whose client has not been told yet. Every seat of a link ends as one of these.
-pub struct EndingSeat<L> {
+pub(super) struct EndingSeat<L> {
     pub(crate) match_id: MatchId,
     /// The client has the outputs up to this one.
     pub(crate) since: u64,
@@ -28,8 +28,13 @@ pub struct EndingSeat<L> {
 }
 
 impl<L: Listener> EndingSeat<L> {
-    pub(crate) fn player(&self) -> PlayerId {
-        self.local.session.player()
+    pub(super) fn into_late(self) -> LateSeat {
+        LateSeat {
+            match_id: self.match_id,
+            player: self.local.session.player(),
+            since: self.since,
+            tell: Box::new(move |view| self.end(view)),
+        }
     }
 
     /// Queues the last view, if there is one, and the end.

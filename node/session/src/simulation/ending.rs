@@ -50,9 +50,9 @@ impl Way {
 }
 
 /// Does the hub's part for a seat that waits for its last view.
-pub(super) fn serve_last_view<L: Listener>(room: &mut Room, waiting: &Mutex<Option<EndingSeat<L>>>) {
+pub(super) fn serve_last_view(room: &mut Room, waiting: &Mutex<Option<LateSeat>>) {
     if let Some(seat) = waiting.lock().take() {
-        let view = room.for_returning_players().unwrap().view_of(seat.player(), seat.since);
+        let view = room.for_returning_players().unwrap().view_of(seat.player, seat.since);
         seat.end(view.as_ref());
     }
 }

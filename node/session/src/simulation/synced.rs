@@ -91,7 +91,7 @@ struct Socket {
     number: AtomicU64,
     has_state: bool,
     frames: Mutex<VecDeque<Bytes>>,
-    ending: Mutex<Option<EndingSeat<Socket>>>,
+    ending: Mutex<Option<LateSeat>>,
 }
 
 impl Listener for Socket {
@@ -129,7 +129,7 @@ impl Listener for Socket {
     fn seated(&self, _: MatchId, _: Seat) {}
     fn lose_seat(&self, _: MatchId) {}
     fn forget_match(&self, _: MatchId) {}
-    fn end_with_last_view(&self, _: &NodeLife, seat: EndingSeat<Self>) {
+    fn end_with_last_view(&self, _: &NodeLife, seat: LateSeat) {
         *self.ending.lock() = Some(seat);
     }
     fn replaced(&self) {}

@@ -1,4 +1,4 @@
-use rookery_executor::capacity::Capacity;
+use crate::owner::capacity::Capacity;
 use rookery_executor::room::{Room, RoomConfig};
 use rookery_ownership::message::Batch;
 use rookery_protocol::peer::replication::FORMAT_PACKED;

@@ -14,7 +14,7 @@ const IMPORTS: &[(&str, &str, &str)] = &[
     ("kick(9, '')", "kick(1.5, '')", "kick(1, big)"),
     ("addBot('')", "addBot({})", "addBot(big)"),
     ("setJoinable(true)", "", ""),
-    ("setLabel({})", "setLabel({ a: 1 })", "setLabel({ a: big })"),
+    ("setLabel({})", "setLabel({ a: [] })", ""),
     ("finish(0)", "finish(1n)", "finish(big)"),
     ("unixMs", "", ""),
     ("setTimer(1, 1)", "setTimer(2 ** 31, 1)", ""),
@@ -121,8 +121,9 @@ fn what_goes_over_a_budget_is_undone_and_cannot_be_caught() {
         ),
         (
             "ctx.setLabel({ ...[...'abcdefghijklmnopq'] })",
-            "bytes: a label of more than 16 keys",
+            "trap: uncaught RangeError: a label has at most 16 keys",
         ),
+        ("ctx.setLabel({ a: 'x'.repeat(12e5) })", "trap: uncaught RangeError"),
         ("for (;;) console.log()", "log_lines: "),
     ] {
         is_undone(&module, code, expected);

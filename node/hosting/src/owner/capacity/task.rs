@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use rookery_base::clock::boot_ms;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::facts::{FULL, HEADROOM, NO_COPIES};
+use rookery_executor::Executor;
 use rookery_platform::clock::process_cpu;
 use rookery_runtime::wasm::MEMORY_ADDRESS_BYTES;
 
 use super::{Capacity, LAST_PERCENT, Usage, machine, matches_leaving, matches_max, plannable};
-use crate::Executor;
 
 /// How often the usage is checked. A node that starts a thousand matches a second has room for 1,600 more than it announces.
 const LOOK_EVERY: Duration = Duration::from_secs(1);

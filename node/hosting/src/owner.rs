@@ -1,0 +1,3 @@
+//! This node as an owner of matches.
+
+pub mod capacity;
