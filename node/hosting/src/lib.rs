@@ -33,5 +33,3 @@ pub mod start_record;
 pub mod takeover;
 mod under_way;
 pub mod upgrading;
-
-pub use rookery_executor as owner;

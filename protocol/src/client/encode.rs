@@ -459,12 +459,11 @@ impl Writer {
         let pairs = map.pairs;
         match self.encoding {
             Encoding::Json => self.out.push(b'}'),
+            Encoding::MsgPack if pairs <= msgpack::FIX_MAP_MAX => self.out[head] |= pairs as u8,
             Encoding::MsgPack => {
-                assert!(
-                    pairs <= msgpack::FIX_MAP_MAX,
-                    "no message has more fields than a fixmap"
-                );
-                self.out[head] |= pairs as u8;
+                let mut longer = Vec::new();
+                msgpack::write_map(&mut longer, pairs);
+                self.out.splice(head..=head, longer);
             }
         }
     }

@@ -54,7 +54,7 @@ impl Scene<'_> {
             let request = json!({
                 "type": kind, "id": 2, "match": self.room, "module": "game", "data": 1, "queue": "duel", "ticket": id, "player": id,
                 "players": [id], "channel": self.lobby(), "text": word, "collection": word, "key": word, "value": 1, "world": "town",
-                "function": "purse", "board": "wins", "kind": "member", "group": id, "name": word, "number": 1,
+                "function": "purse", "board": "wins", "kind": "member", "group": id, "name": word, "number": 1, "request": 1,
                 "code": if kind == "party.join" { json!(word) } else { json!(false) },
                 "role": if kind == "group.set_role" { "admin" } else { "player" },
                 "token": self.ana.account.access_token,
