@@ -9,7 +9,7 @@ use super::released::Released;
 
 const SCRIPT: &str = r#"export default class {
   static manifest = { name: "den", durability: "stored", maxSpectators: 1 };
-  message(ctx, seat, go) { ctx.mail.transfer(1, seat, go, {}); }
+  message(ctx, seat, go) { if (typeof go === "string") ctx.mail.transfer(1, seat, go, {}); }
   answer(ctx, request, { error }) { ctx.publish("transfer", error); }
 }"#;
 
