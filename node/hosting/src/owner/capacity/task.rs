@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rookery_base::clock::boot_ms;
+use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::facts::{FULL, HEADROOM, NO_COPIES};
 use rookery_executor::Executor;
@@ -29,6 +30,7 @@ const REMEDY: &str = "raise vm.max_map_count (sysctl -w vm.max_map_count=262144)
 
 /// Runs until the node stops. On other systems than Linux there is nothing to measure, and only the configured limits
 /// count.
+#[boxed]
 pub async fn watch(context: Arc<NodeContext>, executor: Executor, capacity: Capacity) {
     let configured = Some(context.config().limits.memory.bytes()).filter(|bytes| *bytes > 0);
     let processors = std::thread::available_parallelism().map_or(1, |count| count.get());
