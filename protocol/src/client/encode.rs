@@ -447,7 +447,7 @@ impl Writer {
         }
     }
 
-    /// Writes a map of at most 15 fields. Their count is known only after they are written, and is then put into the first byte.
+    /// Writes a map. The count of its fields is known only after they are written, and is then put into its head.
     fn map(&mut self, fields: impl FnOnce(&mut MapWriter<'_>)) {
         let head = self.out.len();
         self.out.push(match self.encoding {
