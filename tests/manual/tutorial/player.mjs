@@ -28,6 +28,16 @@ export function watchCanvas() {
   };
 }
 
+/** Runs in each page before its scripts, and keeps the id of the match that was joined last in `joinedMatch`. */
+export function watchJoins() {
+  const { parse } = JSON;
+  JSON.parse = (...given) => {
+    const value = parse(...given);
+    if (value?.type === "match.joined") globalThis.joinedMatch = value.match;
+    return value;
+  };
+}
+
 /** Runs in each page before its scripts, and halves the frame rate: drawing without a GPU is much of this test's CPU time. */
 export function drawLessOften() {
   const request = requestAnimationFrame;
@@ -74,7 +84,7 @@ export class Player {
   }
 
   matchId() {
-    return this.#ask(() => sessionStorage.getItem("match"));
+    return this.#ask(() => globalThis.joinedMatch);
   }
 
   /** @param {string} words */

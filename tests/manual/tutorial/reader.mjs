@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { eventually, expect } from "../../browser/waiting.mjs";
 import { applyEdit } from "./chapter.mjs";
-import { drawLessOften, PATIENCE_MS, Player, watchCanvas } from "./player.mjs";
+import { drawLessOften, PATIENCE_MS, Player, watchCanvas, watchJoins } from "./player.mjs";
 import { writeFile } from "./project.mjs";
 
 /**
@@ -215,6 +215,7 @@ export class Reader {
     const { page } = tab;
     page.setDefaultTimeout(PATIENCE_MS);
     await page.addInitScript(watchCanvas);
+    await page.addInitScript(watchJoins);
     await page.addInitScript(drawLessOften);
     await page.goto(url);
     return page;
