@@ -104,7 +104,7 @@ pub trait PrimaryIo {
         self.is_older(node)
     }
 
-    /// The same for a node of 0.3.0 or earlier.
+    /// Whether this node is of 0.3.0 or earlier, and would replay some records of this version differently.
     fn is_before_0_4(&self, node: &NodeLife) -> bool {
         self.is_before_0_3(node)
     }

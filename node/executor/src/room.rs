@@ -194,7 +194,7 @@ pub struct Room {
     has_older_copy: bool,
     /// A node of 0.2.0 or earlier gets them, so there must be none that it would replay differently.
     has_copy_before_0_3: bool,
-    /// The same for a node of 0.3.0 or earlier.
+    /// A node of 0.3.0 or earlier gets the records of the events, so there must be none that it would replay differently.
     has_copy_before_0_4: bool,
 }
 

@@ -1,4 +1,4 @@
-//! This node as an owner of matches.
+//! This node's capacity for matches. The executor's items are re-exported here, at their released paths.
 
 pub mod capacity;
 

@@ -1,4 +1,4 @@
-//! What a match knows of a player who asks for a new seat and has been here before, and what it lets the cluster find of its players.
+//! Gives a returning player their team and previous seat, and lists the match's seats for the node's seat index.
 //!
 //! Pure, as the room is. Invariant: all that the match logic learns of it is in the event of the join.
 

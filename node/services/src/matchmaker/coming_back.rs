@@ -1,4 +1,4 @@
-//! What a new session of a player learns of the seats and tickets that they have: `player.current`, and `resume` of `queue.join`.
+//! Finds a player's seats and tickets for `player.current`, and for a `queue.join` with `resume`.
 
 use rookery_hosting::modules::unavailable;
 use rookery_protocol::MatchId;

@@ -39,7 +39,7 @@ pub(super) fn closed(ending: Option<&ServerMessage>) -> Refusal {
     refusal.with("status", status.as_str())
 }
 
-/// The same from what the row has. A `start` may refuse before the first join arrives, which then still learns why.
+/// The refusal of a request for a match that ended with this status and outcome. If `start` has refused, its reason is the message.
 pub(crate) fn over(status: MatchStatus, outcome: &[u8]) -> Refusal {
     let refusal = match rookery_executor::room::refusal_in(outcome) {
         Some(reason) => Refusal::new(ErrorCode::MatchClosed, reason.clone()).with("reason", reason),

@@ -29,7 +29,7 @@ pub(super) struct Pending<L> {
     /// The attachment number of the player's other connection that has the seat, as the owner named it. This join still
     /// wants the seat.
     pub(super) contested: Option<u64>,
-    /// What the module's gate `join` has said; none while it runs, or the password is checked.
+    /// The verdict of the module's gate `join`; none while the gate runs or the password is being checked.
     pub(super) verdict: Option<GateVerdict>,
     /// The client has given the match's password.
     pub(super) is_unlocked: bool,
