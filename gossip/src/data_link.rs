@@ -8,6 +8,7 @@
 //! - A new connection is taken into use under the same lock that delivery holds, so nothing from an older connection is delivered
 //!   after anything from a newer one.
 //! - Both ends take connections into use in the same order (`choice.rs` decides), so crossing dials neither reorder nor lose anything.
+//! - What a connection in use has received before its peer's goodbye is delivered before `Gone` (`read_to_end`).
 //!
 //! Locks are taken in the order telling, delivering, state, outbox; the owner is called under the first two only, and may send
 //! from there.
@@ -24,10 +25,10 @@ use bytes::Bytes;
 use quinn::{Connection, RecvStream};
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use tracing::debug;
+use tracing::{debug, warn};
 
 use self::choice::Choice;
 use self::together::write_together;
@@ -58,6 +59,9 @@ const MESSAGE_COST: usize = 32;
 
 /// How much a reader takes from a stream at once.
 const READ_BYTES: usize = 256 << 10;
+
+/// How long a goodbye waits for the delivery of what came before it. That needs only this node's processor.
+const READ_TO_END_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How soon a broken connection is dialled again: after 50 ms, doubling up to 2 s, with jitter.
 const REDIAL_MIN: Duration = Duration::from_millis(50);
@@ -156,6 +160,23 @@ impl DataLinks {
         Some(link)
     }
 
+    /// Waits until all that has come from a life which said goodbye is delivered. A node leaves once QUIC has acknowledged its messages,
+    /// which may be before they are read here.
+    pub(crate) async fn read_to_end(&self, life: &Life) {
+        let link = self.by_node.load().get(&life.node).cloned();
+        let Some(link) = link.filter(|link| link.life == *life) else {
+            return;
+        };
+        // The peer's own close may be lost. A closed connection still gives what it has received, and then its readers end.
+        if let Some(connection) = &link.state().current {
+            CloseCode::Gone.close(connection);
+        }
+        link.readers.close();
+        if timeout(READ_TO_END_TIMEOUT, link.readers.wait()).await.is_err() {
+            warn!(peer = %link.identity.peer, "the last messages of a node that left were not read in time");
+        }
+    }
+
     /// Ends the link to a life that is over.
     pub(crate) fn retire(&self, life: &Life) {
         let _changing = self.changing.lock().expect("nothing panics under this lock");
@@ -226,6 +247,8 @@ pub(crate) struct DataLink {
     telling: Mutex<()>,
     state: Mutex<State>,
     channels: [ChannelState; CHANNELS],
+    /// The tasks that read this link's connections and their streams.
+    readers: TaskTracker,
     over: CancellationToken,
 }
 
@@ -279,6 +302,7 @@ impl DataLink {
                 over: false,
             }),
             channels: Default::default(),
+            readers: TaskTracker::new(),
             over: CancellationToken::new(),
         }
     }
@@ -482,6 +506,9 @@ impl DataLink {
             self.out(channel).writer = Some(number);
         }
         self.spawn_writers(number, established.connection.clone());
+        // Counted from here, so that whoever finds the connection also waits for its reader.
+        let read = self.clone().read(number, established.connection.clone());
+        let read = self.readers.track_future(read);
         drop(state);
         match replaced {
             Some(replaced) => {
@@ -492,11 +519,7 @@ impl DataLink {
         }
         self.tell_lost(lost);
         self.tell(LinkEvent::Connected);
-        let (link, connection) = (self.clone(), established.connection.clone());
-        self.context.tracker.spawn_on(
-            async move { link.read(number, connection).await },
-            &self.context.runtime,
-        );
+        self.context.tracker.spawn_on(read, &self.context.runtime);
         Ok(())
     }
 
@@ -683,6 +706,7 @@ impl DataLink {
                             CloseCode::Malformed.close(&connection);
                         }
                     };
+                    let read = self.readers.track_future(read);
                     self.context.tracker.spawn_on(read, &self.context.runtime);
                 }
                 Err(error) => break error,

@@ -75,6 +75,8 @@ pub(super) enum Command {
 
 /// The result of a piece of work that the task had begun.
 enum Done {
+    /// The life said goodbye, and its last messages are delivered.
+    Left(Life),
     /// The life answered a direct probe.
     Answered(Life),
     /// It answered none while the probe lasted.
@@ -301,18 +303,24 @@ impl Task {
                 self.view(view::Input::Connected(identity));
                 self.gossip_with(addr);
             }
-            Event::Disconnected { life, parting } => {
-                if parting == Parting::Goodbye
-                    && let Some(addr) = self.view.identity(&life).map(|identity| identity.gossip_addr)
-                {
+            Event::Disconnected {
+                life,
+                parting: Parting::Goodbye,
+            } => {
+                if let Some(addr) = self.view.identity(&life).map(|identity| identity.gossip_addr) {
                     self.discovery(discovery::Input::Departed {
                         addr,
                         life: life.clone(),
                         name: life.node.to_string(),
                     });
                 }
-                self.view(view::Input::Disconnected { life, parting });
+                let shared = self.shared.clone();
+                self.begin(async move {
+                    shared.links.read_to_end(&life).await;
+                    Some(Done::Left(life))
+                });
             }
+            Event::Disconnected { life, parting } => self.view(view::Input::Disconnected { life, parting }),
             Event::Seen(life) => self.view(view::Input::Seen(life)),
             Event::Forget(life) => {
                 self.shared.control.free_name(&life);
@@ -354,6 +362,11 @@ impl Task {
 
     fn done(&mut self, done: Done) {
         match done {
+            Done::Left(life) => {
+                self.changed = true;
+                let parting = Parting::Goodbye;
+                self.view(view::Input::Disconnected { life, parting });
+            }
             Done::Answered(life) => self.suspicion(suspicion::Input::Sign(life, Sign::Direct)),
             Done::Silent(life) => self.suspicion(suspicion::Input::Silent(life)),
             Done::Missed(life) => self.suspicion(suspicion::Input::Doubt(life)),

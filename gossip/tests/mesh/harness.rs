@@ -97,6 +97,8 @@ pub(crate) struct Inbox {
     messages: Mutex<BTreeMap<Channel, Vec<Bytes>>>,
     events: Mutex<Vec<(Peer, LinkEvent)>>,
     broadcasts: Mutex<Vec<(String, String, Bytes)>>,
+    /// How long the reading of a new connection is held up, as on a busy machine.
+    pub(crate) stall: std::sync::OnceLock<Duration>,
 }
 
 impl Inbox {
@@ -153,6 +155,9 @@ impl Inbound for Inbox {
     }
 
     fn link(&self, peer: &Peer, event: LinkEvent) {
+        if let (LinkEvent::Connected, Some(stall)) = (event, self.stall.get()) {
+            tokio::task::block_in_place(|| std::thread::sleep(*stall));
+        }
         self.events.lock().unwrap().push((peer.clone(), event));
     }
 

@@ -356,6 +356,22 @@ async fn a_node_that_leaves_is_gone_at_once_and_its_last_words_arrive() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_goodbye_does_not_overtake_messages_that_a_busy_node_has_yet_to_read() {
+    let nodes = Node::cluster(2, NodeOptions::default()).await;
+    let (busy, last) = (&nodes[0], &nodes[1]);
+    busy.inbox.stall.set(Duration::from_millis(300)).unwrap();
+    // The busy node dials, so that the other can use the connection during the stall.
+    busy.cluster.send(&last.name(), ONE, number(0)).unwrap();
+    eventually(|| last.inbox.count(ONE) == 1).await;
+    for index in 0..1_000 {
+        last.cluster.send(&busy.name(), ONE, number(index)).unwrap();
+    }
+    last.cluster.leave().await;
+    eventually(|| busy.inbox.gone() == [last.cluster.local().clone()]).await;
+    assert_eq!(busy.inbox.count(ONE), 1_000);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_older_namesake_stops_when_a_newer_one_comes() {
     let other = Node::start("n0", NodeOptions::default()).await;
     let seeds = vec![other.addr()];
