@@ -85,7 +85,7 @@ pub async fn run(context: Arc<NodeContext>, member: Arc<LocalMember>, hub: Arc<H
                     moving.spawn(move_away(Arc::clone(hub.matches()), match_id));
                 }
                 Effect::End { match_id } => {
-                    tracing::warn!(target = %match_id, "a match did not end before the node's deadline");
+                    tracing::warn!(target = %match_id, "a match is ended because its node stops");
                     hub.matches().executor().end(match_id, EndReason::Draining).await;
                 }
                 Effect::Stop => {
