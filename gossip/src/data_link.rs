@@ -8,7 +8,8 @@
 //! - A new connection is taken into use under the same lock that delivery holds, so nothing from an older connection is delivered
 //!   after anything from a newer one.
 //! - Both ends take connections into use in the same order (`choice.rs` decides), so crossing dials neither reorder nor lose anything.
-//! - What a connection in use has received before its peer's goodbye is delivered before `Gone` (`read_to_end`).
+//! - What a connection in use has acknowledged before its peer's goodbye is delivered before `Gone`, unless that takes longer than
+//!   `READ_TO_END_TIMEOUT` or a newer life of the peer arrives meanwhile.
 //!
 //! Locks are taken in the order telling, delivering, state, outbox; the owner is called under the first two only, and may send
 //! from there.
@@ -60,7 +61,7 @@ const MESSAGE_COST: usize = 32;
 /// How much a reader takes from a stream at once.
 const READ_BYTES: usize = 256 << 10;
 
-/// How long a goodbye waits for the delivery of what came before it. That needs only this node's processor.
+/// How long a goodbye waits for the delivery of what came before it. The data is already here, so only a starved node reaches this.
 const READ_TO_END_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How soon a broken connection is dialled again: after 50 ms, doubling up to 2 s, with jitter.
@@ -160,8 +161,8 @@ impl DataLinks {
         Some(link)
     }
 
-    /// Waits until all that has come from a life which said goodbye is delivered. A node leaves once QUIC has acknowledged its messages,
-    /// which may be before they are read here.
+    /// Closes the connection to a life that said goodbye, and waits until all that has come is delivered. A node leaves once QUIC has
+    /// acknowledged its messages, which may be before they are read here.
     pub(crate) async fn read_to_end(&self, life: &Life) {
         let link = self.by_node.load().get(&life.node).cloned();
         let Some(link) = link.filter(|link| link.life == *life) else {
@@ -479,6 +480,8 @@ impl DataLink {
 
     /// Takes a connection into use, or says with which code to close it.
     fn adopt(self: &Arc<Self>, established: &Established) -> Result<(), CloseCode> {
+        // The peer may be writing already, so its goodbye waits from here on.
+        let _adopting = self.readers.token();
         let _telling = self
             .telling
             .lock()
@@ -506,9 +509,6 @@ impl DataLink {
             self.out(channel).writer = Some(number);
         }
         self.spawn_writers(number, established.connection.clone());
-        // Counted from here, so that whoever finds the connection also waits for its reader.
-        let read = self.clone().read(number, established.connection.clone());
-        let read = self.readers.track_future(read);
         drop(state);
         match replaced {
             Some(replaced) => {
@@ -519,6 +519,8 @@ impl DataLink {
         }
         self.tell_lost(lost);
         self.tell(LinkEvent::Connected);
+        let read = self.clone().read(number, established.connection.clone());
+        let read = self.readers.track_future(read);
         self.context.tracker.spawn_on(read, &self.context.runtime);
         Ok(())
     }

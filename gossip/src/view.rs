@@ -398,12 +398,18 @@ impl View {
         }
     }
 
+    /// Whether a connection's end is that life's goodbye. A lost connection is one too, once the life has stated that it leaves.
+    pub(crate) fn is_goodbye(&self, life: &Life, parting: Parting) -> bool {
+        let leaves = |entry: &Entry| entry.identity.peer.life() == *life && entry.state == MemberState::Leaving;
+        parting == Parting::Goodbye || self.entries.get(&life.node).is_some_and(leaves)
+    }
+
     fn disconnected(&mut self, now: Time, life: &Life, parting: Parting, out: &mut Vec<Effect>) {
+        let says_goodbye = self.is_goodbye(life, parting);
         let Some(entry) = self.entry(life) else {
             return;
         };
         entry.connected = false;
-        let says_goodbye = parting == Parting::Goodbye || entry.state == MemberState::Leaving;
         match entry.condition {
             Condition::Left => {}
             Condition::Dead { .. } if says_goodbye => {

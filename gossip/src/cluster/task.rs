@@ -75,7 +75,7 @@ pub(super) enum Command {
 
 /// The result of a piece of work that the task had begun.
 enum Done {
-    /// The life said goodbye, and its last messages are delivered.
+    /// The life said goodbye, and the wait for its last messages is over.
     Left(Life),
     /// The life answered a direct probe.
     Answered(Life),
@@ -303,24 +303,7 @@ impl Task {
                 self.view(view::Input::Connected(identity));
                 self.gossip_with(addr);
             }
-            Event::Disconnected {
-                life,
-                parting: Parting::Goodbye,
-            } => {
-                if let Some(addr) = self.view.identity(&life).map(|identity| identity.gossip_addr) {
-                    self.discovery(discovery::Input::Departed {
-                        addr,
-                        life: life.clone(),
-                        name: life.node.to_string(),
-                    });
-                }
-                let shared = self.shared.clone();
-                self.begin(async move {
-                    shared.links.read_to_end(&life).await;
-                    Some(Done::Left(life))
-                });
-            }
-            Event::Disconnected { life, parting } => self.view(view::Input::Disconnected { life, parting }),
+            Event::Disconnected { life, parting } => self.disconnected(life, parting),
             Event::Seen(life) => self.view(view::Input::Seen(life)),
             Event::Forget(life) => {
                 self.shared.control.free_name(&life);
@@ -328,6 +311,29 @@ impl Task {
             }
             Event::Superseded { by_generation } => self.superseded(by_generation),
         }
+    }
+
+    /// Tells the view of a closed control connection. A goodbye ends the data link, so it waits for the messages that came before it.
+    fn disconnected(&mut self, life: Life, parting: Parting) {
+        if parting == Parting::Goodbye
+            && let Some(addr) = self.view.identity(&life).map(|identity| identity.gossip_addr)
+        {
+            self.discovery(discovery::Input::Departed {
+                addr,
+                life: life.clone(),
+                name: life.node.to_string(),
+            });
+        }
+        if !self.view.is_goodbye(&life, parting) {
+            return self.view(view::Input::Disconnected { life, parting });
+        }
+        // Otherwise its silence during the wait could be taken for its death.
+        self.suspicion(suspicion::Input::Forget(life.clone()));
+        let shared = self.shared.clone();
+        self.begin(async move {
+            shared.links.read_to_end(&life).await;
+            Some(Done::Left(life))
+        });
     }
 
     /// Removes a departed node from every node's list of members.

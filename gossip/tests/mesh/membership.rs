@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use rookery_gossip::{ChangeKind, FactError, MemberState, Profile, SendError, StartError};
+use rookery_gossip::{ChangeKind, Channel, FactError, MemberState, Profile, SendError, StartError};
 
 use crate::harness::{Node, NodeOptions, ONE, eventually, number, numbers};
 
@@ -363,12 +363,13 @@ async fn a_goodbye_does_not_overtake_messages_that_a_busy_node_has_yet_to_read()
     // The busy node dials, so that the other can use the connection during the stall.
     busy.cluster.send(&last.name(), ONE, number(0)).unwrap();
     eventually(|| last.inbox.count(ONE) == 1).await;
-    for index in 0..1_000 {
-        last.cluster.send(&busy.name(), ONE, number(index)).unwrap();
+    let channels = || (0..Channel::COUNT).map(Channel::new);
+    for channel in channels().cycle().take(800) {
+        last.cluster.send(&busy.name(), channel, vec![0; 1_000].into()).unwrap();
     }
     last.cluster.leave().await;
     eventually(|| busy.inbox.gone() == [last.cluster.local().clone()]).await;
-    assert_eq!(busy.inbox.count(ONE), 1_000);
+    assert_eq!(channels().map(|channel| busy.inbox.count(channel)).sum::<usize>(), 800);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
