@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::loopback::{Server, opens, refuses};
+use super::playing::says;
 
 fn answers(asked: &Value, mut answer: Value) -> Vec<Value> {
     answer["id"] = asked["id"].clone();
@@ -36,7 +37,7 @@ async fn each_call_has_a_key_of_its_own_which_its_repeat_and_its_refusal_carry()
     let game = server.guest().await;
     let cut = async {
         server
-            .eventually("the call is sent", |heard| heard.messages.len() > 1)
+            .eventually("the call is sent", |heard| says(heard, "function.call"))
             .await;
         game.cut().await;
     };

@@ -58,8 +58,10 @@ async fn what_the_server_says_right_behind_the_answer_of_a_join_is_heard() {
         assert_eq!(data.json(), wanted);
     }
     assert_eq!(duel.players()[&duel.seat()].name, "Ana");
-    let asked = server.heard.lock().unwrap().messages[1].1.clone();
-    assert_eq!(asked["ctx"], json!({"level": 3}));
+    // A session that opened slowly sends a ping first.
+    let heard = server.heard.lock().unwrap();
+    let quick = heard.messages.iter().find(|(_, asked)| asked["type"] == "match.quick");
+    assert_eq!(quick.unwrap().1["ctx"], json!({"level": 3}));
 }
 
 #[tokio::test]
