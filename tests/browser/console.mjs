@@ -101,7 +101,8 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
   };
   const final = await seated("final");
   const semifinal = await seated("semifinal");
-  for (const _ of [1, 2]) await troll.request("match.send", { match: semifinal, data: { fails: `no such card: ${MARKUP}` } }).catch(() => {});
+  // Failures count against the match only once the inputs of all its players fail.
+  for (const game of [troll, rook, troll]) await game.request("match.send", { match: semifinal, data: { fails: `no such card: ${MARKUP}` } }).catch(() => {});
   await eventually("the match fails", async () => (await two.ask(`/v1/matches/${semifinal}`)).record);
   for (const [game, line] of [[rook, "Good game"], [troll, `Cheap gold at ${MARKUP}`]]) await (await game.channel("room:lobby")).say(line);
   await troll.request("storage.put", { collection: "profile", key: "motto", value: { [MARKUP]: MARKUP } });
