@@ -19,6 +19,9 @@ export const gates = {
     if (data === "slow") await ctx.http("slow");
     if (data === "stranger") throw new Refusal("members only");
   },
+  async ticket(ctx, { properties }) {
+    if (properties.slow) await ctx.http("slow");
+  },
 };
 export default class {
   static manifest = ${JSON.stringify({ durability: "replicated", maxSpectators: 1, ...manifest })};

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { BINARY, eventually, joinsOf, lobby, REAL } from "./lobby.js";
+import { watch } from "./window.js";
 
 describe("rooms", REAL, () => {
   // It answers when a test says so.
@@ -28,6 +29,7 @@ describe("rooms", REAL, () => {
       ENDPOINTS__SLOW__PRIVATE: "true",
       MODULES__ROOM__RECORD: "all",
       MATCHES__EMPTY_AFTER: "4s",
+      QUEUES__PAIR__MODULE: "patient",
     }),
   );
   const run = (...words: string[]) => execFileSync(BINARY, [...words, "--ops", nodes[0]?.ops ?? ""], { stdio: "pipe" }).toString();
@@ -64,6 +66,21 @@ describe("rooms", REAL, () => {
     await sleep(500);
     await assert.rejects(ana.join(id), { message: "no such map" });
     await assert.rejects(ana.quick("room", null, { label: { map: "none" }, params }), { code: "match.refused", message: "no such map" });
+  });
+
+  test("a page that queues while another one takes the reserved seat gets no second ticket", async () => {
+    const device = crypto.randomUUID();
+    const [first, second, ben] = [await page("ana", 0, device), await page("ana", 1, device), await page("ben")];
+    const { ticket } = await first.request("queue.join", { queue: "pair" });
+    const [{ id }] = await Promise.all([ben.queue("pair"), new Promise((resolve) => first.on("matched", resolve))]);
+    // If the request gets as far as the gate, it waits there until the first ticket is gone.
+    const asked = watch(second.request("queue.join", { queue: "pair", properties: { slow: 1 }, resume: true }));
+    await eventually("an answer, or the gate", () => asked.is !== "pending" || waiting.length);
+    await first.join(id);
+    await eventually("the ticket is used", async () => !(await first.request("queue.status", { ticket }).catch(() => null)));
+    waiting.shift()?.end();
+    await eventually("the answer", () => asked.is !== "pending");
+    assert.deepEqual([asked.is, (await second.current()).tickets], ["done", []]);
   });
 
   test("a join that is aborted at the gate or during `start` never reaches the match", async () => {

@@ -139,7 +139,9 @@ impl SessionServices for Services {
                 let (service, backend) = (Arc::clone(&self.matchmaker), Arc::clone(&self.backend));
                 let held = session.held_matches();
                 session.run_in_background(id, |_, session| async move {
-                    service.lead_back(&session, &held, &request).await?;
+                    if service.lead_back(&session, id, &held, &request).await? {
+                        return Ok(None);
+                    }
                     backend.gate_ticket(&session, &mut request).await?;
                     service.request(session, id, request).await
                 });

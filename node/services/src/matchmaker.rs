@@ -319,9 +319,7 @@ impl Matchmaker {
                 .get("ticket")
                 .and_then(|ticket| ticket.as_str()?.parse().ok())
         {
-            session.refuse(id, refusal.clone());
-            self.notifications().resumed(session.player(), session.id(), ticket);
-            self.changes.add([session.player()]);
+            self.resume_ticket(session, id, ticket);
             return Ok(());
         }
         let ticket = joined.as_ref().ok().map(|entered| entered.ticket);
@@ -411,11 +409,9 @@ impl Matchmaker {
                     absent: absent.unwrap_or_default(),
                 })
             }
-            QueueOutcome::AlreadyWaiting { player, ticket } if player == session.player() => Err(Refusal::new(
-                ErrorCode::QueueAlreadyWaiting,
-                "the player has a ticket in this queue",
-            )
-            .with("ticket", ticket.to_string())),
+            QueueOutcome::AlreadyWaiting { player, ticket } if player == session.player() => {
+                Err(coming_back::has_ticket(ticket))
+            }
             QueueOutcome::AlreadyWaiting { player, .. } => Err(Refusal::new(
                 ErrorCode::QueueAlreadyWaiting,
                 "somebody of the party has a ticket in this queue",

@@ -1,10 +1,10 @@
 //! Finds a player's seats and tickets for `player.current`, and for a `queue.join` with `resume`.
 
 use rookery_hosting::modules::unavailable;
-use rookery_protocol::MatchId;
 use rookery_protocol::client::{CurrentSeat, PlayerMessage, QueueRequest, ReservedSeat, WaitingTicket};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::seats::{FoundSeat, Via};
+use rookery_protocol::{MatchId, TicketId};
 use rookery_session::Session;
 use rookery_session::listener::Listener;
 use rookery_store::{MatchStatus, NewTickets, QueueOutcome, StoreError, TicketRow, TicketStatus};
@@ -66,13 +66,15 @@ impl Matchmaker {
         })
     }
 
-    /// Refuses a `queue.join` with `resume` if its player has a match from that queue, other than the `held` ones, and names it.
+    /// Answers a `queue.join` with `resume` if its player has a match from that queue, other than the `held` ones, or a ticket in it.
+    /// Returns whether it has. Another page may turn the ticket into a seat at any moment, so the tickets are read first.
     pub(crate) async fn lead_back(
         &self,
         session: &Session,
+        id: Option<i64>,
         held: &[MatchId],
         request: &QueueRequest,
-    ) -> Result<(), Refusal> {
+    ) -> Result<bool, Refusal> {
         let QueueRequest::Join {
             queue,
             party,
@@ -80,11 +82,16 @@ impl Matchmaker {
             ..
         } = request
         else {
-            return Ok(());
+            return Ok(false);
         };
         let Some(queue) = self.queues.get(queue) else {
-            return Ok(());
+            return Ok(false);
         };
+        let rows = self.context.store().tickets_of(&[session.player()]).await;
+        let ticket = rows.map_err(|error| unavailable(&error))?.into_iter().find_map(|row| {
+            let is_live = !matches!(row.standing, TicketStatus::Expired) && self.spent_on(&row).is_none();
+            (row.queue == queue.name && is_live).then_some(row.id)
+        });
         let seats = session
             .hub()
             .seats_of(session.player(), queue.module.split('@').next())
@@ -92,11 +99,24 @@ impl Matchmaker {
         let via = Some(Via::Queue(queue.name.as_str().into()));
         // A leader who has lost their seat stays with their party.
         let fits = |seat: &FoundSeat| seat.hold.via == via && !(seat.hold.is_lapsed && party.is_some());
-        Session::way_back(&seats, held, fits).map_or(Ok(()), |back| {
+        if let Some(back) = Session::way_back(&seats, held, fits) {
             self.context.metrics().seats_found_again.inc();
             let refusal = Refusal::new(ErrorCode::QueueAlreadyWaiting, "the player has a match from this queue");
-            Err(refusal.with("match", back.to_string()))
-        })
+            session.refuse(id, refusal.with("match", back.to_string()));
+            return Ok(true);
+        }
+        if let Some(ticket) = ticket {
+            self.notifications().joining(session.player(), session.id());
+            self.resume_ticket(session, id, ticket);
+        }
+        Ok(ticket.is_some())
+    }
+
+    /// Answers a session that is `joining` with its player's ticket, and has it sent what becomes of that.
+    pub(super) fn resume_ticket(&self, session: &Session, id: Option<i64>, ticket: TicketId) {
+        session.refuse(id, has_ticket(ticket));
+        self.notifications().resumed(session.player(), session.id(), ticket);
+        self.changes.add([session.player()]);
     }
 
     /// Adds tickets. One that is in their way is deleted first if it is spent: nothing more would ever be said of it.
@@ -122,4 +142,9 @@ impl Matchmaker {
         };
         (status == Some(MatchStatus::Ended) || self.notifications().has_used(row.player, row.id)).then_some(match_id)
     }
+}
+
+pub(super) fn has_ticket(ticket: TicketId) -> Refusal {
+    Refusal::new(ErrorCode::QueueAlreadyWaiting, "the player has a ticket in this queue")
+        .with("ticket", ticket.to_string())
 }
