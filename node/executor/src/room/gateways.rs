@@ -237,12 +237,14 @@ impl Room {
             attachment: &held,
             is_away: current.away_since_ms.is_some(),
             asked_ms: self.asked_ms(seat),
+            has_won: self.streams[index].is_overtaken(request.req),
         };
         let req = request.req;
         match claims::judge(now_ms, holder, &request) {
             Claim::Granted { number } => request.attachment.number = number,
             Claim::Contested { held } => return self.streams[index].item(Item::Contested { req, held }),
             Claim::Replaced => {
+                self.streams[index].set_overtaken(req);
                 let refusal = Refusal::new(ErrorCode::Forbidden, "a newer connection of this player holds the seat");
                 return self.streams[index].item(Item::Refused { req, refusal });
             }

@@ -21,6 +21,8 @@ pub(super) struct Holder<'a> {
     pub is_away: bool,
     /// When its client asked for the seat; none if it did not ask this room.
     pub asked_ms: Option<u64>,
+    /// A copy of this join was refused. A slower copy seems younger, but its client has given up, so both would lose the seat.
+    pub has_won: bool,
 }
 
 /// The decision about a join of a player who has a seat already.
@@ -72,7 +74,7 @@ pub(super) fn judge(now_ms: u64, holder: Holder<'_>, request: &JoinRequest) -> C
         .asked_ms
         .is_some_and(|held_ms| asked_ms(now_ms, request) < held_ms);
     match asked.over {
-        _ if is_older => Claim::Replaced,
+        _ if is_older || holder.has_won => Claim::Replaced,
         Some(over) if over >= held => Claim::Granted { number: above },
         Some(_) | None => Claim::Contested { held },
     }
@@ -123,6 +125,7 @@ mod tests {
             attachment: &attachment,
             is_away,
             asked_ms: Some(5_000),
+            has_won: false,
         };
         judge(10_000, holder, request)
     }

@@ -1,6 +1,6 @@
 //! What a room keeps for a client that comes back.
 
-use rookery_protocol::peer::Returning;
+use rookery_protocol::peer::{Asked, Returning};
 
 use super::*;
 
@@ -46,4 +46,29 @@ fn a_client_whose_answer_was_lost_can_ask_again_for_what_it_missed() {
         let missed = room.game().part().missed_since(absent, seq, u64::MAX);
         assert_eq!(missed.is_some(), is_kept, "at {now_ms}");
     }
+}
+
+#[test]
+fn a_slow_copy_of_a_refused_join_does_not_take_the_seat_from_the_newer_connection() {
+    let mut room = room_of(fragile());
+    // Returns the session that has the seat afterwards.
+    let mut ask = |now_ms, (from, session), req, ago_ms, over| {
+        let request = JoinRequest {
+            req,
+            attachment: attachment(session, from),
+            asked: Some(Asked { ago_ms, over }),
+            ..join_request(from, 1)
+        };
+        say(&mut room, now_ms, from, UpBody::Join(Box::new(request)));
+        let part = room.game().part();
+        let seated = part.seat(part.seat_of(player(1)).unwrap()).unwrap();
+        seated.attachment.as_ref().unwrap().session
+    };
+    let (newer, older) = (("a", 1), ("b", 2));
+    let holder = ask(1_000, newer, 1, 0, None);
+    // The other client asked at 990. The copies of its join take 20, 1 and 20 ms: contested, refused, and confirmed.
+    for (now_ms, ago_ms, over) in [(1_010, 0, None), (1_011, 20, None), (1_031, 21, Some(1))] {
+        assert_eq!(ask(now_ms, older, 1, ago_ms, over), holder, "at {now_ms}");
+    }
+    assert_ne!(ask(1_100, older, 2, 1, Some(1)), holder, "its next join is the newest");
 }
