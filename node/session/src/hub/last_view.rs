@@ -98,9 +98,13 @@ impl Hub {
                     return Some(view);
                 }
                 // An owner announces the end before its last mail has arrived, and keeps the view only after that.
-                while hub.final_row(target).await.is_err() {
-                    tokio::time::sleep(ASK_AGAIN).await;
-                }
+                // If it dies meanwhile, its backup ends the match.
+                let owner = loop {
+                    match hub.final_row(target).await {
+                        Ok(row) => break row.map_or(owner, |row| row.configuration.owner),
+                        Err(_) => tokio::time::sleep(ASK_AGAIN).await,
+                    }
+                };
                 hub.last_view(&owner, missed).await
             };
             let view = in_time(target, fetching).await;
