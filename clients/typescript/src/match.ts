@@ -133,7 +133,9 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
         this.isOver = false;
         this.#leaving = null;
         throw error;
-      });
+      })
+      // If the player stays, the page still gets what has come meanwhile, such as the end.
+      .finally(this.hold());
     return this.#leaving;
   }
 

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Channel, Match } from "../src/index.js";
+import { Stage } from "./stage.js";
 import { Browser, type Outcome, watch } from "./window.js";
 
 const asked = (browser: Browser, type: string) => browser.cluster.heard.filter((message) => message.type === type);
@@ -34,6 +35,19 @@ test("two joins are two objects, and each works until its own leave", async () =
   assert.deepEqual([heard, browser.cluster.seats.size], [[["two", 2]], 1]);
   await browser.done(two.leave());
   assert.equal(browser.cluster.seats.size, 0);
+});
+
+test("what comes during a leave is heard if the leave fails, and only then", async () => {
+  for (const fails of [true, false]) {
+    const [stage, heard] = [new Stage(), [] as unknown[]];
+    const match = await stage.join();
+    match.on("data", (data) => heard.push(data));
+    if (fails) stage.left = { type: "error", code: "unavailable", message: "", details: {} };
+    stage.push({ type: "match.data", seq: 1, at: 0, data: "meanwhile" });
+    const leave = watch(match.leave());
+    await stage.clock.pass(100);
+    assert.deepEqual([leave.is, match.isOver, heard], fails ? ["unavailable", false, ["meanwhile"]] : ["done", true, []]);
+  }
 });
 
 test("a leave and a join of the same match, in either order, end with a seat", async () => {

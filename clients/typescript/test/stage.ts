@@ -68,6 +68,8 @@ export class Stage<S = Race> {
   logic: (data: never) => void = () => {};
   /** Returns whether an input is refused as too fast. */
   isLimited = (): boolean => false;
+  /** The answer to `match.leave`. */
+  left: Message = { type: "match.left" };
   /** Whether a new seat gets its view at once. */
   hasView = true;
   readonly opens: Message[] = [];
@@ -200,7 +202,7 @@ export class Stage<S = Race> {
     } else if (asked.type === "match.send") {
       const data = asked.data instanceof Uint8Array ? JSON.parse(Buffer.from(asked.data).toString()) : asked.data;
       answer(this.#input({ n: asked.n, data, isCompact: false }) ?? { type: "match.applied" });
-    } else answer({ type: asked.type === "match.leave" ? "match.left" : "session.pong" });
+    } else answer(asked.type === "match.leave" ? this.left : { type: "session.pong" });
   }
 
   #hearCompact(frame: Uint8Array): void {
