@@ -4,7 +4,6 @@
 mod ending;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use rookery_protocol::client::Tree;
 use rookery_state::wire::{self, ClientFrame, Input, Kind};
@@ -15,22 +14,23 @@ use tokio_tungstenite::tungstenite::Message;
 
 use rookery_tests::harness::placed::{command, create_on, move_to, seated};
 
+const TICKS: &str = r#"rookery_match_tick_late_seconds_count{module="table"}"#;
 const SCRIPT: &str = r#"import { t } from "rookery";
 const Hand = t.struct({ moves: t.int(), x: t.fixed(1 / 16).smooth(), card: t.text().owner(), /* more */ });
-const State = t.struct({ hands: t.bySeat(Hand), noise: t.map(t.int(), t.int()) });
+const State = t.struct({ hands: t.bySeat(Hand), many: t.map(t.int(), t.int()), noise: t.map(t.int(), t.text()) });
 export default class {
   static manifest = { name: "table", tickHz: 20, durability: "replicated" };
   static schema = State;
   state = State.create();
   join(ctx, { seat }) { this.state.hands.set(seat, Hand.create({ card: `card of ${seat}` })); }
   leave(ctx, seat) { this.state.hands.delete(seat); }
-  tick({ nowMs }) { if (this.isNoisy) for (const key of this.state.noise.keys()) this.state.noise.set(key, Math.imul(key + 7, nowMs * 7919)); }
+  tick({ nowMs }) { if (this.isNoisy) for (let key = 0; key < 50; key++) this.state.noise.set(key, `${key} ${nowMs}`.padEnd(1_000, ".")); }
   message(ctx, seat, { to, set, rows, isNoisy, won }) {
     const hand = this.state.hands.get(seat);
     hand.moves += 1;
     if (to) ctx.mail.transfer(1, seat, to, null);
     if (set) Object.assign(hand, set, { x: 0 / 0 });
-    for (let key = 0; key < rows; key++) this.state.noise.set(key, key);
+    for (let key = 0; key < rows; key++) this.state.many.set(key, key);
     this.isNoisy = isNoisy;
     if (won) { ctx.send("everyone", "game over"); ctx.publish("winner", seat); ctx.finish(won); }
   }
@@ -256,7 +256,7 @@ async fn state_rides_through_a_resume_a_move_an_upgrade_a_death_and_a_transfer_a
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nonsense_ends_no_match_and_a_client_that_stops_reading_gets_a_catch_up() {
+async fn nonsense_ends_no_match() {
     let cluster = TestCluster::builder(1).set("limits.match_cpu", "5s").start().await;
     publish(&cluster, SCRIPT).await;
     let id = create_on(&cluster, "table", 0).await;
@@ -265,10 +265,10 @@ async fn nonsense_ends_no_match_and_a_client_that_stops_reading_gets_a_catch_up(
         .play(json!({"set": {"moves": "many", "card": 7}, "rows": 70_000}))
         .await;
     assert_eq!(state["hands"]["1"]["moves"], 0);
-    assert!((65_000..65_536).contains(&state["noise"].as_object().unwrap().len()));
+    assert!((65_000..65_536).contains(&state["many"].as_object().unwrap().len()));
     let log = until("the log has all three", async || {
         let log = command(&cluster, 0, &format!("match logs {id}")).await;
-        ["state.hands[1].x", "state.hands[1].moves", "state.noise"]
+        ["state.hands[1].x", "state.hands[1].moves", "state.many"]
             .iter()
             .all(|path| log.contains(path))
             .then_some(log)
@@ -277,17 +277,27 @@ async fn nonsense_ends_no_match_and_a_client_that_stops_reading_gets_a_catch_up(
     assert_eq!(log.matches("state.hands[1].x").count(), 1, "{log}");
     let view = cluster.ops(0).match_view(&id).await;
     assert_eq!((&view["status"], view.get("failures")), (&json!("running"), None));
-    command(&cluster, 0, &format!("match end {id}")).await;
+}
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_that_stops_reading_gets_a_catch_up() {
+    let cluster = TestCluster::start(1).await;
+    publish(&cluster, SCRIPT).await;
     // Ana has confirmed frames and stops. Ben never does, so only his full socket shows that he does not read.
     let id = create_on(&cluster, "table", 0).await;
     let mut ana = Player::join(&cluster, 0, Encoding::Json, &id).await;
     let mut ben = Player::join(&cluster, 0, Encoding::Json, &id).await;
-    ana.send(json!({"rows": 10_000, "isNoisy": true})).await;
+    ana.send(json!({"isNoisy": true})).await;
     let sent = async || cluster.ops(0).metric("rookery_state_bytes_total").await.unwrap();
+    let ticks = async || cluster.ops(0).metric(TICKS).await.unwrap_or_default();
     eventually("nothing more is sent", async || {
-        let before = sent().await;
-        tokio::time::sleep(Duration::from_millis(1_500)).await;
+        // The kernel takes megabytes for Ben. However long that lasts, the node must not take the two for gone.
+        for player in [&mut ana, &mut ben] {
+            let sign_of_life = Message::Pong(Default::default());
+            player.socket.send_message(sign_of_life).await.unwrap();
+        }
+        let (before, first_tick) = (sent().await, ticks().await);
+        eventually("the match ticks", async || ticks().await >= first_tick + 30.0).await;
         before > 600_000.0 && sent().await == before
     })
     .await;
@@ -304,6 +314,7 @@ async fn nonsense_ends_no_match_and_a_client_that_stops_reading_gets_a_catch_up(
             .await;
         assert!(player.kinds.contains(&Kind::CatchUp), "{:?}", player.kinds);
     }
+    assert_eq!(ana.state()["noise"].as_object().unwrap().len(), 50);
     assert_eq!(ana.state()["noise"], ben.state()["noise"]);
     assert_eq!(
         cluster.ops(0).metric("rookery_client_slow_closed_total").await,
