@@ -84,10 +84,10 @@ report() {
         printf '\n== slowest tests (all are in %s)\n' "$logs/tests"
         sort -rn "$logs/tests" | head -n 15 | awk '{ printf "%7.1f s  %s %s\n", $1, $3, $4 }'
     fi
-    failures_of_steps
     printf '\n== steps\n'
     sort -k 5,5n "$logs/steps"
     say_what_is_left_out
+    failures_of_steps
     printf '\n== %d min %d s; logs are in %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$logs"
     cat "$logs/remarks"
     awk '$2 == "flaky" { print "passed only when repeated:", $3, $4 } $2 == "failed" { print "failed:", $3, $4 }' "$logs/tests"

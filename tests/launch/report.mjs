@@ -26,10 +26,10 @@ export function verdict(faults) {
   return faults.length > 0 ? `FAILED: ${[...new Set(faults.map(({ check }) => check))].join(", ")}` : "ok";
 }
 
-/** The first faults of each check. */
+/** The first faults of each check. scripts/test repeats the lines that begin with FAIL at the end of its output. */
 export function faultLines(faults) {
   return [...groupBy(faults, ({ check }) => check)].flatMap(([check, found]) => [
-    ...found.slice(0, FAULTS_SHOWN).map(({ text }) => `${check}: ${text}`),
+    ...found.slice(0, FAULTS_SHOWN).map(({ text }) => `FAIL ${check}: ${text}`),
     ...(found.length > FAULTS_SHOWN ? [`${check}: and ${found.length - FAULTS_SHOWN} more`] : []),
   ]);
 }

@@ -7,6 +7,9 @@ import { FAULTS, STAGES } from "./plan.mjs";
 
 /** @import { Lived, Run, Violation } from "./judge.mjs" */
 
+/** The lines after a failed check that scripts/test repeats with it. */
+const EVENTS_REPEATED = 8;
+
 /** @type {(lives: Lived[]) => string} */
 export function meetings(lives) {
   const rows = FAULTS.map((fault) => [fault, ...STAGES.map((stage) => timesMet(lives, stage, fault))]);
@@ -26,9 +29,12 @@ export function seedReport(seed, { lives, upgraded }, faults) {
   const told = [...groupBy(faults, ({ check }) => check).values()].map(([{ life }]) => life);
   const errors = lives.flatMap(({ tabs }) => tabs.flatMap(({ errors }) => errors.filter(({ retry }) => retry).map(({ code }) => code)));
   const failed = new Set(faults.map(({ life }) => life).filter(Boolean));
+  const lastEvents = (/** @type {number} */ number) => lives.find(({ plan }) => plan.number === number).story.slice(-EVENTS_REPEATED);
+  const described = (/** @type {Violation} */ { life, text }) =>
+    life ? [`life ${life}: ${text}`, ...lastEvents(life)].join("\n  ") : text;
   return [
     ...lives.filter(({ plan }) => told.includes(plan.number)).map((life) => story(life, faults)),
-    ...faultLines(faults.map(({ life, check, text }) => ({ check, text: life ? `life ${life}: ${text}` : text }))),
+    ...faultLines(faults.map((fault) => ({ check: fault.check, text: described(fault) }))),
     `${upgraded} matches were upgraded; temporary errors that players saw: ${frequent(errors) || "none"}`,
     `seed ${seed}: ${failed.size} of ${lives.length} lives have a violation; ${verdict(faults)}\n`,
   ].join("\n");
