@@ -157,6 +157,8 @@ pub struct Room {
     empty_after_ms: Option<u64>,
     /// The gateway, stream and number of each join that waits for `start`.
     waiting_joins: Vec<(NodeLife, u64, u64)>,
+    /// The last joins that have lost a seat to a newer connection, named likewise. Their streams may be closed.
+    overtaken_joins: Vec<(NodeLife, u64, u64)>,
     /// What [`Room::take_holds`] saw last: the next seat, how many people sat here, and whether the match was over.
     holds_mark: Option<(rookery_protocol::Seat, u32, bool)>,
     saving: Option<SaveSchedule>,
@@ -211,6 +213,7 @@ impl Room {
         let mut room = Self {
             empty_after_ms: empty_after_ms(&game, &config),
             waiting_joins: Vec::new(),
+            overtaken_joins: Vec::new(),
             holds_mark: None,
             game,
             config,

@@ -21,9 +21,6 @@ use rookery_state::Replica;
 /// The most bytes of steps in one frame. A snapshot takes the place of more, so that the frame stays a message of the mesh.
 const STEP_BYTES_MAX: usize = 1 << 20;
 
-/// Refused joins that a stream remembers. Copies of one arrive only until its gateway has the refusal.
-const OVERTAKEN_MAX: usize = 64;
-
 /// A seat in a stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct StreamSeat {
@@ -73,8 +70,6 @@ pub struct Stream {
     state_seq: Option<u64>,
     /// The size of the steps among `items`.
     step_bytes: usize,
-    /// The last joins that were refused because a newer connection had their seat.
-    overtaken: Vec<u64>,
 }
 
 impl Stream {
@@ -97,7 +92,6 @@ impl Stream {
             is_changed: true,
             state_seq: None,
             step_bytes: 0,
-            overtaken: Vec::new(),
         }
     }
 
@@ -216,18 +210,6 @@ impl Stream {
         self.seats
             .get(&seat)
             .is_some_and(|seat| seat.left_at.is_none() && seat.req == req)
-    }
-
-    /// Whether this join was refused because a newer connection had its seat.
-    pub(crate) fn is_overtaken(&self, req: u64) -> bool {
-        self.overtaken.contains(&req)
-    }
-
-    pub(crate) fn set_overtaken(&mut self, req: u64) {
-        if !self.is_overtaken(req) {
-            self.overtaken.truncate(OVERTAKEN_MAX - 1);
-            self.overtaken.insert(0, req);
-        }
     }
 
     /// The join that added the seat, unless that came after this output.

@@ -233,18 +233,20 @@ impl Room {
             // The answer is in this stream already, or will come from the ring.
             return;
         }
+        let (stream, req) = (&self.streams[index], request.req);
+        let join = (stream.gateway().clone(), stream.number(), req);
         let holder = Holder {
             attachment: &held,
             is_away: current.away_since_ms.is_some(),
             asked_ms: self.asked_ms(seat),
-            has_won: self.streams[index].is_overtaken(request.req),
+            has_won: self.overtaken_joins.contains(&join),
         };
-        let req = request.req;
         match claims::judge(now_ms, holder, &request) {
             Claim::Granted { number } => request.attachment.number = number,
             Claim::Contested { held } => return self.streams[index].item(Item::Contested { req, held }),
             Claim::Replaced => {
-                self.streams[index].set_overtaken(req);
+                self.overtaken_joins.truncate(claims::OVERTAKEN_MAX - 1);
+                self.overtaken_joins.insert(0, join);
                 let refusal = Refusal::new(ErrorCode::Forbidden, "a newer connection of this player holds the seat");
                 return self.streams[index].item(Item::Refused { req, refusal });
             }

@@ -13,6 +13,9 @@
 use rookery_protocol::output::Attachment;
 use rookery_protocol::peer::JoinRequest;
 
+/// Refused joins that a room remembers. Copies of one arrive only until its gateway has the refusal.
+pub(super) const OVERTAKEN_MAX: usize = 64;
+
 /// The connection that has a seat, or had it last.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Holder<'a> {

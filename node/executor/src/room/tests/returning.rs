@@ -60,6 +60,7 @@ fn a_slow_copy_of_a_refused_join_does_not_take_the_seat_from_the_newer_connectio
             ..join_request(from, 1)
         };
         say(&mut room, now_ms, from, UpBody::Join(Box::new(request)));
+        frames(&mut room);
         let part = room.game().part();
         let seated = part.seat(part.seat_of(player(1)).unwrap()).unwrap();
         seated.attachment.as_ref().unwrap().session
