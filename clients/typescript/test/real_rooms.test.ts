@@ -20,16 +20,13 @@ describe("rooms", REAL, () => {
   before(() => once(endpoint.listen(0, "127.0.0.1"), "listening"));
   after(() => endpoint.close());
   const { nodes, page, folder, metrics } = lobby(
-    [
-      { name: "room", emptyMs: 600_000 },
-      { name: "patient", joinsAwait: "start" },
-    ],
+    [{ name: "room", emptyMs: 600_000 }, { name: "patient", joinsAwait: "start" }, { name: "pair" }],
     () => ({
       ENDPOINTS__SLOW__URL: `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}/`,
       ENDPOINTS__SLOW__PRIVATE: "true",
       MODULES__ROOM__RECORD: "all",
       MATCHES__EMPTY_AFTER: "4s",
-      QUEUES__PAIR__MODULE: "patient",
+      QUEUES__PAIR__MODULE: "pair",
     }),
   );
   const run = (...words: string[]) => execFileSync(BINARY, [...words, "--ops", nodes[0]?.ops ?? ""], { stdio: "pipe" }).toString();

@@ -10,6 +10,8 @@ import { Tab } from "./tab.mjs";
 const STEP_MS = 25_000;
 /** The time that a message gets to pass from the player's node to the match's. */
 const PASSING_MS = 700;
+/** The last is the answer to a request that was repeated on another node. */
+const HAS_TICKET = ["queue.joined", "queue.state", "queue.already_waiting"];
 const IGNORE = () => {};
 
 export class Life {
@@ -20,7 +22,7 @@ export class Life {
   matches = new Set();
   /** @type {Map<string, Promise<void>>} */
   #stages = new Map();
-  /** @type {Set<string>} The types of the messages so far. */
+  /** @type {Set<string>} The types of the messages so far, and the codes of errors. */
   #seen = new Set();
   #isTroubled = false;
 
@@ -81,7 +83,7 @@ export class Life {
     if (page?.fault === "abort" && page.stage === "play")
       first.line.on("heard", ({ type }) => type === "match.joined" && this.#troublePage());
     if (way === "queue") {
-      await this.#until("the player has a ticket", () => this.#seen.has("queue.joined") || this.#seen.has("queue.state"));
+      await this.#until("the player has a ticket", () => HAS_TICKET.some((type) => this.#seen.has(type)));
       await this.#reach("queue");
     } else await this.#until("the player has a seat", () => this.#isCalm() && this.#playing("player"));
     // The partner of quick play follows an invitation.
@@ -166,7 +168,7 @@ export class Life {
     const { studio, victim } = this.wave;
     const random = this.random.fork(`tab ${this.tabs.length}`);
     const tab = new Tab(this, who, () => (who === "player" && this.plan.node && victim.isListed ? victim : studio.any(random)));
-    for (const way of ["sent", "heard"]) tab.line.on(way, ({ type }) => this.#seen.add(type));
+    for (const way of ["sent", "heard"]) tab.line.on(way, ({ type, code }) => this.#seen.add(type === "error" ? code : type));
     this.tabs.push(tab);
     return tab;
   }
