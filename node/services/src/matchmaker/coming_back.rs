@@ -4,7 +4,7 @@ use rookery_hosting::modules::unavailable;
 use rookery_protocol::client::{CurrentSeat, PlayerMessage, QueueRequest, ReservedSeat, WaitingTicket};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::seats::{FoundSeat, Via};
-use rookery_protocol::{MatchId, TicketId};
+use rookery_protocol::{MatchId, PlayerId, TicketId};
 use rookery_session::Session;
 use rookery_session::listener::Listener;
 use rookery_store::{MatchStatus, NewTickets, QueueOutcome, StoreError, TicketRow, TicketStatus};
@@ -87,29 +87,37 @@ impl Matchmaker {
         let Some(queue) = self.queues.get(queue) else {
             return Ok(false);
         };
-        let rows = self.context.store().tickets_of(&[session.player()]).await;
-        let ticket = rows.map_err(|error| unavailable(&error))?.into_iter().find_map(|row| {
-            let is_live = !matches!(row.standing, TicketStatus::Expired) && self.spent_on(&row).is_none();
-            (row.queue == queue.name && is_live).then_some(row.id)
-        });
-        let seats = session
-            .hub()
-            .seats_of(session.player(), queue.module.split('@').next())
-            .await;
-        let via = Some(Via::Queue(queue.name.as_str().into()));
+        let (player, via) = (session.player(), Some(Via::Queue(queue.name.as_str().into())));
         // A leader who has lost their seat stays with their party.
         let fits = |seat: &FoundSeat| seat.hold.via == via && !(seat.hold.is_lapsed && party.is_some());
-        if let Some(back) = Session::way_back(&seats, held, fits) {
-            self.context.metrics().seats_found_again.inc();
-            let refusal = Refusal::new(ErrorCode::QueueAlreadyWaiting, "the player has a match from this queue");
-            session.refuse(id, refusal.with("match", back.to_string()));
-            return Ok(true);
+        let mut ticket = self.live_ticket(player, &queue.name).await?;
+        // The second search is for a ticket that went during the first.
+        for _ in 0..2 {
+            let seats = session.hub().seats_of(player, queue.module.split('@').next()).await;
+            if let Some(back) = Session::way_back(&seats, held, fits) {
+                self.context.metrics().seats_found_again.inc();
+                let refusal = Refusal::new(ErrorCode::QueueAlreadyWaiting, "the player has a match from this queue");
+                session.refuse(id, refusal.with("match", back.to_string()));
+                return Ok(true);
+            }
+            let Some(before) = ticket else { break };
+            ticket = self.live_ticket(player, &queue.name).await?;
+            if ticket == Some(before) {
+                self.notifications().joining(player, session.id());
+                self.resume_ticket(session, id, before);
+                return Ok(true);
+            }
         }
-        if let Some(ticket) = ticket {
-            self.notifications().joining(session.player(), session.id());
-            self.resume_ticket(session, id, ticket);
-        }
-        Ok(ticket.is_some())
+        Ok(false)
+    }
+
+    /// A player's ticket in a queue, if it waits or has a seat reserved.
+    async fn live_ticket(&self, player: PlayerId, queue: &str) -> Result<Option<TicketId>, Refusal> {
+        let rows = self.context.store().tickets_of(&[player]).await;
+        Ok(rows.map_err(|error| unavailable(&error))?.into_iter().find_map(|row| {
+            let is_live = !matches!(row.standing, TicketStatus::Expired) && self.spent_on(&row).is_none();
+            (row.queue == queue && is_live).then_some(row.id)
+        }))
     }
 
     /// Answers a session that is `joining` with its player's ticket, and has it sent what becomes of that.
