@@ -57,7 +57,7 @@ fn timers_by_name_keep_their_pace_through_an_upgrade_an_undo_and_a_replay() {
     wake(&mut stage, 610);
     assert_eq!(stage.last.timer_again_ms, Some(700));
 
-    let mut replayed = stage.game.history().unwrap().rebuild(&first).unwrap();
+    let mut replayed = stage.replayed(&first);
     assert_eq!(
         replayed.image(None).unwrap().hash(),
         stage.game.image(None).unwrap().hash()

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use rookery_protocol::client::Role;
+use rookery_runtime::matches::event::TrapKind;
 
 use super::{EVALUATES, Event, Module, Stage, class, module, started, started_with};
-use crate::matches::event::TrapKind;
 
 /// Each import: a call, the same with nonsense, and with too much where it takes bytes.
 const IMPORTS: &[(&str, &str, &str)] = &[
@@ -317,15 +317,14 @@ fn compiled_code_that_recurses_or_never_ends_is_contained() {
 #[test]
 fn cycles_of_garbage_are_collected() {
     let mut stage = started(&module(&class(EVALUATES)), 1);
-    let memory = |stage: &Stage| stage.game.instance.state().guard.memory_bytes();
-    let before = memory(&stage);
+    let before = stage.memory_bytes();
     for _ in 0..200 {
         let code = "for (let i = 0; i < 100; i++) { const a = { big: new Uint8Array(1e4) }; a.b = { a }; } 1";
         assert_eq!(stage.run(code), "1");
     }
     assert!(
-        memory(&stage) - before < 1 << 20,
+        stage.memory_bytes() - before < 1 << 20,
         "{} bytes after 200 MB of garbage",
-        memory(&stage)
+        stage.memory_bytes()
     );
 }

@@ -114,7 +114,7 @@ fn a_package_works_as_in_a_browser_and_is_undone_and_replayed_with_its_match() {
         let got = stage.run(code);
         assert!(got.starts_with(expected), "{code}: {got}");
     }
-    let mut replayed = stage.game.history().unwrap().rebuild(&module).unwrap();
+    let mut replayed = stage.replayed(&module);
     assert_eq!(
         replayed.image(None).unwrap().hash(),
         stage.game.image(None).unwrap().hash()

@@ -1,4 +1,6 @@
-//! Scripts (the crate `rookery_script`) as matches. The conformance suite has the calls of `match.wit`; here is what only a script can do.
+//! Scripts (the crate `rookery_script`) as matches. The runtime's conformance suite has the calls of `match.wit`; here is what
+//! only a script can do.
+#![cfg(test)]
 
 mod carry;
 mod compiled;
@@ -6,6 +8,7 @@ mod hostile;
 mod inputs;
 mod insight;
 mod packages;
+mod stage;
 mod synced;
 mod wasm;
 
@@ -13,13 +16,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use rookery_protocol::client::Role;
+use rookery_runtime::matches::event::Event;
+use rookery_runtime::matches::machine::{Applied, Match, Saved};
+use rookery_runtime::wasm::preinit::Budget;
+use rookery_runtime::wasm::{Engine, EngineConfig, Module};
 use rookery_script::{ENGINE, Project};
 
-use super::super::event::Event;
-use super::stage::{Stage, engine, start_record};
-use super::{Applied, Match, Saved};
-use crate::wasm::preinit::Budget;
-use crate::wasm::{Engine, EngineConfig, Module};
+use self::stage::{Stage, engine, start_record};
 
 const BUDGET: Budget = Budget {
     cpu: Duration::from_secs(2),
@@ -33,7 +36,7 @@ fn project(dir: &Path) -> Project {
 }
 
 /// Of the `match.ts` in this directory.
-pub(super) fn component(dir: &Path) -> Result<Vec<u8>, String> {
+fn component(dir: &Path) -> Result<Vec<u8>, String> {
     let bundle = project(dir)
         .match_logic("match.ts")
         .map_err(|error| error.to_string())?;
@@ -77,29 +80,6 @@ fn started_with(module: &Module, seed: u64, call_cpu_us: u64) -> Stage {
     stage.apply(Event::Start);
     stage.join(1, Role::Player);
     stage
-}
-
-impl Stage {
-    /// What comes out of a message, or why it failed.
-    fn run(&mut self, code: &str) -> String {
-        self.send(1, &serde_json::to_vec(code).unwrap());
-        self.result()
-    }
-
-    fn result(&self) -> String {
-        match (&self.last.failure, self.last.log.last()) {
-            (Some(failure), Some((_, line))) if line.starts_with("uncaught") => {
-                format!("{}: {line}", failure.kind.as_str())
-            }
-            (Some(failure), _) => failure.to_string(),
-            (None, _) => self
-                .output_lines()
-                .iter()
-                .map(|line| line.trim_start_matches("1 "))
-                .collect::<Vec<_>>()
-                .join(" "),
-        }
-    }
 }
 
 #[test]
@@ -179,7 +159,7 @@ fn a_match_is_upgraded_with_its_fields_and_replayed_bit_for_bit() {
             stage.game.renew_base();
         }
     }
-    let mut replayed = stage.game.history().unwrap().rebuild(&next).unwrap();
+    let mut replayed = stage.replayed(&next);
     assert_eq!(
         replayed.image(None).unwrap().hash(),
         stage.game.image(None).unwrap().hash()

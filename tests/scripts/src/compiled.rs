@@ -3,9 +3,9 @@
 mod programs;
 
 use rookery_features::scaled;
+use rookery_runtime::wasm::Module;
 
 use super::{BUDGET, ENGINE, class, engine, module, project, started};
-use crate::wasm::Module;
 
 const PRELUDE: &str = include_str!("compiled/prelude.js");
 
