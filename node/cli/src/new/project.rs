@@ -33,6 +33,8 @@ macro_rules! game {
 
 const COMMON: Files = files!("common", "README.md", "client/page.ts", "client/style.css");
 
+const TOUCH: Files = files!("common", "client/touch.ts");
+
 const CARDS: Files = files!(
     "cards",
     "README.md",
@@ -112,7 +114,11 @@ fn game(template: Template) -> (Files, &'static str) {
 pub(super) fn create(dir: &Path, name: &str, template: Template) -> anyhow::Result<()> {
     let (files, about) = game(template);
     let has = |path: &str| files.iter().any(|(own, _)| *own == path);
-    let common = if template == Template::Cards { &[] } else { COMMON };
+    let common = match template {
+        Template::Cards => Vec::new(),
+        Template::TurnBased => COMMON.to_vec(),
+        Template::Realtime | Template::Zone | Template::Arena | Template::Physics => [COMMON, TOUCH].concat(),
+    };
     for (path, text) in files.iter().chain(common.iter().filter(|(path, _)| !has(path))) {
         write(
             &dir.join(path),

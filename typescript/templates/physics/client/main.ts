@@ -5,6 +5,7 @@ import { State } from "../shared/state.ts";
 import type { Controls } from "../shared/types.ts";
 import { draw } from "./draw.ts";
 import { showStatus, signIn } from "./page.ts";
+import { leftStick, rightStick } from "./touch.ts";
 
 const game = await signIn();
 // After a reload, this leads back to the same match.
@@ -30,9 +31,9 @@ addEventListener("keyup", (event) => pressed.delete(event.code));
 addEventListener("blur", () => pressed.clear());
 
 function readControls(): Controls {
-  const x = holds("ArrowRight", "KeyD") - holds("ArrowLeft", "KeyA");
-  const y = holds("ArrowDown", "KeyS") - holds("ArrowUp", "KeyW");
-  return { type: "run", x, y, kick: pressed.has("Space") };
+  const x = leftStick.x || holds("ArrowRight", "KeyD") - holds("ArrowLeft", "KeyA");
+  const y = leftStick.y || holds("ArrowDown", "KeyS") - holds("ArrowUp", "KeyW");
+  return { type: "run", x, y, kick: rightStick.isHeld || pressed.has("Space") };
 }
 
 requestAnimationFrame(function frame(nowMs: number): void {

@@ -5,6 +5,7 @@ import { State } from "../shared/state.ts";
 import type { Controls } from "../shared/types.ts";
 import { draw, Sprite } from "./draw.ts";
 import { colourOf, showScores, showStatus, signIn } from "./page.ts";
+import { leftStick, rightStick } from "./touch.ts";
 
 const game = await signIn();
 // After a reload, this leads back to the same match.
@@ -44,7 +45,8 @@ addEventListener("blur", () => pressed.clear());
 
 function readControls(): Controls | undefined {
   if (synced.state.countdown) return undefined;
-  return { type: "drive", turn: holds("ArrowRight", "KeyD") - holds("ArrowLeft", "KeyA"), gas: holds("ArrowUp", "KeyW") > 0 };
+  const turn = leftStick.x || holds("ArrowRight", "KeyD") - holds("ArrowLeft", "KeyA");
+  return { type: "drive", turn, gas: rightStick.isHeld || holds("ArrowUp", "KeyW") > 0 };
 }
 
 requestAnimationFrame(function frame(nowMs: number): void {

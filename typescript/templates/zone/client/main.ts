@@ -3,6 +3,7 @@ import { name, type Types } from "rookery/game";
 import { State } from "../shared/state.ts";
 import { type Direction, PLACES, type Tile } from "../shared/world.ts";
 import { colourOf, element, showScores, showStatus, signIn } from "./page.ts";
+import { leftStick, rightStick } from "./touch.ts";
 
 const TILE = 64;
 const KEYS: Record<string, Direction | undefined> = {
@@ -60,5 +61,13 @@ function hold(code: string): void {
 addEventListener("keydown", ({ code, repeat }) => KEYS[code] && !repeat && hold(code));
 addEventListener("keyup", ({ code }) => code === held && hold(""));
 addEventListener("blur", () => held && hold(""));
+for (const stick of [leftStick, rightStick]) {
+  stick.addEventListener("change", () => {
+    const { x, y } = stick;
+    const arrow = Math.abs(x) > Math.abs(y) ? (x > 0 ? "ArrowRight" : "ArrowLeft") : y > 0 ? "ArrowDown" : "ArrowUp";
+    const code = Math.hypot(x, y) > 1 / 3 ? arrow : "";
+    if (code !== held) hold(code);
+  });
+}
 // The next zone does not know which key is down.
 match.on("moved", () => hold(held));
