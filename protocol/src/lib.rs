@@ -11,6 +11,7 @@ pub mod peer;
 #[cfg(feature = "schema")]
 mod schema;
 pub mod trap;
+pub mod trouble;
 pub mod version;
 
 pub use error::ErrorCode;

@@ -510,6 +510,8 @@ pub enum PeerRequest {
     Vacancies { module: String, after: Option<MatchId> },
     /// Reserve seats in a match that the receiver runs. Answered when its backup knows of them.
     Reserve(backfill::Reservation),
+    /// The trouble of each module on the receiver.
+    Trouble,
 }
 
 /// The answer to [`PeerRequest::Holdings`].
@@ -657,6 +659,7 @@ pub enum PeerAnswer {
     State(Option<insight::HeldState>),
     Vacancies(Vec<backfill::Vacancy>),
     Sessions(Vec<players::PlayerSession>),
+    Trouble(Vec<crate::trouble::ModuleTrouble>),
 }
 
 /// Whether a player has a seat in a match, as its owner knows.
@@ -804,6 +807,9 @@ pub struct MatchView {
     /// The latest failed calls of the match logic, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<MatchFailure>,
+    /// The counts that the store may lack. A list of views has none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub trouble: Vec<crate::trouble::Trouble>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub usage: Option<MatchUsage>,
     /// Why the match is paused, while it is: `store` or `backup`.

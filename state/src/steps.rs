@@ -56,9 +56,18 @@ impl StepRule {
         #[derive(Deserialize)]
         struct Tagged<'a> {
             #[serde(borrow, rename = "type")]
-            name: Cow<'a, str>,
+            name: Name<'a>,
         }
-        let is_excepted = |Tagged { name }| self.except.iter().any(|except| *except == name);
+        #[derive(Deserialize)]
+        #[serde(untagged)]
+        enum Name<'a> {
+            Text(#[serde(borrow)] Cow<'a, str>),
+            Number(i32),
+        }
+        let is_excepted = |Tagged { name }| match name {
+            Name::Text(name) => self.except.iter().any(|except| *except == name),
+            Name::Number(number) => self.except.contains(&number.to_string()),
+        };
         self.except.is_empty()
             || !input.trim_ascii_start().starts_with(b"{")
             || !serde_json::from_slice(input).is_ok_and(is_excepted)
@@ -83,6 +92,13 @@ mod tests {
         }
         assert!(rule("20", "[]", 0).unwrap_err().contains("tick rate"));
         assert!(rule("20", "honk", 20).unwrap_err().contains("JSON array"));
+    }
+
+    #[test]
+    fn a_member_of_a_numeric_enum_can_be_excepted() {
+        let rule = rule("20", r#"["1"]"#, 20).unwrap().unwrap();
+        assert!(!rule.is_step(br#"{"type":1}"#));
+        assert!(rule.is_step(br#"{"type":0}"#) && rule.is_step(br#"{"type":1.5}"#));
     }
 
     #[test]

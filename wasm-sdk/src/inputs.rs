@@ -65,6 +65,10 @@ impl Context {
             self.warn(&format!(
                 "an input of seat {from} is dropped: {found}{expected}. This is logged once"
             ));
+        } else if cfg!(target_family = "wasm") {
+            // A node counts this line as trouble, and does not log it.
+            let line = format!("an input of seat {from} is dropped: {}", shown(reason));
+            self.log(crate::context::Level::Debug, &line);
         }
     }
 }

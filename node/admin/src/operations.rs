@@ -5,6 +5,7 @@ mod orders;
 mod recorded;
 mod silent;
 mod state;
+mod trouble;
 mod views;
 
 use std::collections::BTreeMap;
@@ -46,7 +47,7 @@ use crate::audit::Audit;
 use crate::balance::task::Balancer;
 use crate::ops::Operations;
 use crate::ops::content::PutContent;
-use crate::ops::insight::LogPage;
+use crate::ops::insight::{LogPage, TroubleView};
 use crate::ops::state::{StateRequest, StateView};
 use crate::ops::view::{
     ClusterView, ContentCollection, ContentEntry, ContentPage, ContentPageRequest, ContentSummary, DrainOrdered,
@@ -141,11 +142,12 @@ impl Operator {
         });
         let saved = self.parts.context.store().read_save(row.id).await;
         let saved = saved.map_err(|error| unavailable(&error))?;
-        let failures = self.logged_failures(row.id).await?;
+        let (failures, trouble) = self.logged_trouble(row.id).await?;
         record.failure = failures.last().filter(|failure| !failure.undone).cloned();
         record.recorded = self.recordings_of(&[row.id]).await?.remove(&row.id);
         Ok(MatchView {
             failures,
+            trouble,
             recorded: record.recorded.clone(),
             record: Some(record),
             saved: saved.map(saved_view),
@@ -402,7 +404,10 @@ impl Operations for Operator {
                     row = self.row(&row.id.to_string()).await?;
                 }
                 return match row.status.is_live() {
-                    true => Ok(self.with_version(view_of_peer(*view)).await),
+                    true => Ok(MatchView {
+                        trouble: self.with_stored_trouble(row.id, view.trouble.clone()).await,
+                        ..self.with_version(view_of_peer(*view)).await
+                    }),
                     false => self.view_of_record(row).await,
                 };
             }
@@ -424,6 +429,10 @@ impl Operations for Operator {
 
     async fn log(&self, target: &str, after_us: u64) -> Result<LogPage, Refusal> {
         self.log_page(target, after_us).await
+    }
+
+    async fn trouble(&self) -> TroubleView {
+        self.trouble_view().await
     }
 
     async fn profile(&self, target: &str, time: Duration) -> Result<MatchProfile, Refusal> {

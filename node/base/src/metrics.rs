@@ -22,6 +22,7 @@ use prometheus::{
 use rookery_config::ProviderKind;
 use rookery_gossip::DirectoryStats;
 use rookery_protocol::trap::TrapKind;
+use rookery_protocol::trouble::TroubleKind;
 
 use families::{CALL_SECONDS, Families, GATHER_SECONDS, LATE_SECONDS, TRIP_SECONDS, WAIT_SECONDS};
 pub use labels::{
@@ -389,6 +390,11 @@ metrics! {
         "rookery_match_mail_refused_total",
         "Mail and transfers that matches of the module did not take, because its manifest accepts only its namespace.",
         &["module"],
+    );
+    match_trouble: IntCounterVec = counters(
+        "rookery_match_trouble_total",
+        "What matches of the module have dropped, swallowed or were cut off for, by kind.",
+        &["module", "kind"],
     );
     match_traps: IntCounterVec = counters(
         "rookery_match_traps_total",
@@ -832,6 +838,9 @@ impl Metrics {
 
     /// The metrics of one module's matches. The first call creates their series.
     pub fn module(&self, module: &str) -> ModuleMetrics {
+        for kind in TroubleKind::ALL {
+            self.match_troubled(module, kind, 0);
+        }
         let role = |role| self.matches.with_label_values(&[module, role]);
         ModuleMetrics {
             owned: role(ROLES[0]),
@@ -852,6 +861,12 @@ impl Metrics {
             log_dropped: self.match_log_dropped.with_label_values(&[module]),
             traps: TrapKind::ALL.map(|kind| self.match_traps.with_label_values(&[module, kind.as_str()])),
         }
+    }
+
+    pub fn match_troubled(&self, module: &str, kind: TroubleKind, count: u64) {
+        self.match_trouble
+            .with_label_values(&[module, kind.as_str()])
+            .inc_by(count);
     }
 
     /// The metrics of one queue. The first call creates their series.

@@ -257,6 +257,10 @@ impl Show {
                 format!("up to {took:.1} ms of CPU time; one is cut at {cut} ms"),
             ));
         }
+        for trouble in &shown.trouble {
+            let names = ["trouble"].into_iter().chain(std::iter::repeat(""));
+            entries.extend(names.zip(trouble.to_string().lines().map(|line| printable(line.trim_start()))));
+        }
         for failure in &shown.failures {
             entries.extend(
                 ["failure"]

@@ -324,7 +324,7 @@ impl Primary {
             RoomEffect::Save(_) => room.match_end().is_some(),
             RoomEffect::SaveImage(_) | RoomEffect::SaveBeside(_) => false,
             RoomEffect::Find { .. } | RoomEffect::Log { .. } | RoomEffect::Failure(_) | RoomEffect::Keep(_) => false,
-            RoomEffect::LogFor(_) | RoomEffect::RollBack => false,
+            RoomEffect::LogFor(_) | RoomEffect::Trouble(_) | RoomEffect::RollBack => false,
         }));
     }
 

@@ -50,6 +50,7 @@ use std::time::Duration;
 use rookery_protocol::client::{LeaveReason, ListedMatch};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{DownFrame, MatchHead, MatchView};
+use rookery_protocol::trouble::TroubleKind;
 use rookery_protocol::{MatchId, NodeLife, PlayerId};
 
 use self::blame::Blame;
@@ -447,9 +448,15 @@ impl Room {
             let line = format!(
                 "scan {request} was cut off at {SCAN_MAX} values: build the module again, and continue from the cursor"
             );
-            self.warn(now_ms, line, out);
+            self.report(now_ms, TroubleKind::ValueLost, line, out);
         }
         entries
+    }
+
+    /// Counts trouble that the node has found, and logs it.
+    fn report(&mut self, now_ms: u64, kind: TroubleKind, line: String, out: &mut Vec<RoomEffect>) {
+        out.push(RoomEffect::trouble(kind, &line));
+        self.warn(now_ms, line, out);
     }
 
     /// Adds a warning of the node to the match's log.
@@ -612,6 +619,7 @@ impl Room {
             state_hash,
             outcome: None,
             failures: self.incidents.kept().cloned().collect(),
+            trouble: Vec::new(),
             usage: Some(usage),
             waits: None,
             version: Some(self.config.version.to_string()),

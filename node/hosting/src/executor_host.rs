@@ -20,6 +20,7 @@ use rookery_executor::room::MatchEnd;
 use rookery_executor::saver::Saver;
 use rookery_protocol::client::LastCommits;
 use rookery_protocol::peer::{Down, MailMessage, MailWord, MatchFailure, Receipt};
+use rookery_protocol::trouble::{Occurrence, TroubleKind};
 use rookery_protocol::{MatchId, NodeLife, PlayerId};
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::TrapKind;
@@ -111,6 +112,7 @@ impl ExecutorHost {
             executor,
             ending,
         ));
+        parts.logs.follow(parts.executor.clone());
         let forgetting = Forgetting::start(context);
         context.spawn(keep(Arc::clone(context), Arc::clone(&parts.recordings), keeping));
         let host = Self {
@@ -243,6 +245,10 @@ impl Callbacks for ExecutorHost {
         self.parts.logs.line(match_id, level, line);
     }
 
+    fn trouble(&self, match_id: MatchId, module: &str, occurrence: &Occurrence) {
+        self.parts.logs.trouble(match_id, module, occurrence);
+    }
+
     fn match_here(&self, match_id: MatchId, tenure: Tenure, name: Option<&str>) {
         self.parts
             .directory
@@ -283,6 +289,13 @@ impl Callbacks for ExecutorHost {
     fn not_created(&self, match_id: MatchId, module: &str, failure: &Failure) {
         self.parts.context.metrics().module(module).trapped(failure.kind);
         self.parts.context.metrics().matches_failed.inc();
+        let kind = if failure.kind == TrapKind::Trap {
+            TroubleKind::Exception
+        } else {
+            TroubleKind::Budget
+        };
+        let example = format!("the match was not created: {}", failure.message);
+        self.trouble(match_id, module, &Occurrence::new(kind, example));
         tracing::warn!(target = %match_id, module, kind = failure.kind.as_str(), said = failure.message, "a match was not created");
     }
 
@@ -294,6 +307,7 @@ impl Callbacks for ExecutorHost {
             self.parts.context.metrics().matches_failed.inc();
         }
         self.parts.logs.failure(match_id, failure);
+        self.trouble(match_id, module, &Occurrence::of_failure(failure));
         let MatchFailure {
             event,
             call,
@@ -398,7 +412,18 @@ async fn write_end(context: &NodeContext, records: &Records, logs: &Logs, end: E
         let error = &error as &dyn std::error::Error;
         tracing::error!(target = %match_id, error, "who played a match cannot be written");
     }
-    let note = |committed: &Committed| commits::note(context.metrics(), logs, match_id, committed);
+    let module = last
+        .first()
+        .map(|commit| Arc::clone(&commit.module))
+        .unwrap_or_default();
+    let note = |committed: &Committed| {
+        if let Committed::Refused(why) = committed {
+            let occurrence = Occurrence::new(TroubleKind::RequestFailed, format!("a last commit was refused, {why}"));
+            logs.trouble(match_id, &module, &occurrence);
+            logs.close_ledger(match_id);
+        }
+        commits::note(context.metrics(), logs, match_id, committed);
+    };
     let (has_commits, mut unread) = (!last.is_empty(), None);
     let read = |EffectOf { module, effect, .. }: &EffectOf| {
         let Effect::Backend { json, at_ms, .. } = effect else {

@@ -4,6 +4,9 @@
 //! Invariant: a line leaves this node's memory only when the store has it, or when it is among the oldest of too many. What waits is lost
 //! with the node.
 
+mod ledger;
+mod trouble;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +22,8 @@ use rookery_protocol::{MatchId, PlayerId};
 use rookery_runtime::matches::machine::LogLevel;
 use rookery_store::{LogRow, Store, StoreError};
 
+use self::ledger::Ledger;
+pub use self::ledger::merged;
 use crate::modules::unavailable;
 
 /// How long the first of a match's lines waits for more, and how often that is looked at.
@@ -42,6 +47,7 @@ struct Waiting {
     last_us: u64,
     /// The visitors for whom matches are logging at this moment.
     visitors: BTreeMap<MatchId, PlayerId>,
+    ledger: Ledger,
 }
 
 #[derive(Debug, Default)]
@@ -63,7 +69,11 @@ impl Lines {
 }
 
 impl Waiting {
-    fn add(&mut self, match_id: MatchId, mut line: LogLine, bytes_max: usize) {
+    fn add(&mut self, match_id: MatchId, line: LogLine, bytes_max: usize) {
+        self.add_for(match_id, line, self.visitors.get(&match_id).copied(), bytes_max);
+    }
+
+    fn add_for(&mut self, match_id: MatchId, mut line: LogLine, visitor: Option<PlayerId>, bytes_max: usize) {
         self.last_us = line.at_us.max(self.last_us + 1);
         line.at_us = self.last_us;
         let own = self.by_match.entry(match_id).or_default();
@@ -74,7 +84,7 @@ impl Waiting {
             (own.bytes, self.bytes) = (own.bytes - words.bytes(), self.bytes - words.bytes());
         }
         (own.bytes, self.bytes) = (own.bytes + line.bytes(), self.bytes + line.bytes());
-        own.lines.push_back((line, self.visitors.get(&match_id).copied()));
+        own.lines.push_back((line, visitor));
         self.drop_oldest(match_id, |_, own, all| own > bytes_max || all > WAITING_BYTES_MAX);
     }
 
@@ -103,7 +113,8 @@ impl Waiting {
     /// The lines of some matches that have one from before this time, or have failed for good.
     fn due(&self, before_us: u64) -> Vec<LogRow> {
         let is_due = |Lines { lines, .. }: &Lines| {
-            let failure = lines.back().and_then(|(line, _)| line.failure.as_ref());
+            let last = lines.iter().rfind(|(line, _)| line.trouble.is_none());
+            let failure = last.and_then(|(line, _)| line.failure.as_ref());
             lines.front().is_some_and(|(line, _)| line.at_us <= before_us)
                 || failure.is_some_and(|failure| !failure.undone)
         };
@@ -179,6 +190,7 @@ impl Logs {
             level: level.to_owned(),
             text,
             failure,
+            trouble: None,
         };
         self.waiting.lock().add(match_id, line, self.bytes_max() as usize);
     }
@@ -194,6 +206,7 @@ impl Logs {
 
     /// Writes the lines of a match that is over. If the store does not take them they wait as others do.
     pub async fn write_of(&self, match_id: MatchId) {
+        self.close_ledger(match_id);
         let rows = self
             .waiting
             .lock()
@@ -207,6 +220,7 @@ impl Logs {
 
     /// Writes all lines, before the node stops.
     pub async fn write_all(&self) {
+        self.close_ledgers(|_| true);
         let last_us = self.waiting.lock().last_us;
         self.write_due(last_us).await;
     }
@@ -273,6 +287,7 @@ mod tests {
             level: "info".into(),
             text: "x".repeat(bytes),
             failure: None,
+            trouble: None,
         }
     }
 

@@ -7,6 +7,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use crate::logs::Logs;
 use crate::owner::capacity::Capacity;
 use parking_lot::Mutex;
 use rookery_base::wire::Wire;
@@ -61,6 +62,7 @@ pub struct Matches {
     pub(super) modules: Modules,
     pub(super) saver: Saver,
     pub(super) replicator: Arc<Replicator>,
+    pub(super) logs: Arc<Logs>,
     /// Matches that are being moved to this node.
     pub(super) incoming: Incoming,
     lanes: Arc<Lanes>,
@@ -97,6 +99,7 @@ impl Matches {
         } = parts;
         let (lost, told) = mpsc::channel(LOST_MAX);
         let matches = Self {
+            logs: Logs::start(&context),
             capacity,
             under_way: UnderWay::default(),
             pinned: Pinned::default(),
@@ -123,6 +126,10 @@ impl Matches {
     /// The threads that run the matches.
     pub fn executor(&self) -> &Executor {
         &self.executor
+    }
+
+    pub fn logs(&self) -> &Arc<Logs> {
+        &self.logs
     }
 
     pub fn modules(&self) -> &Modules {

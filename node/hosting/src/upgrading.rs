@@ -17,6 +17,7 @@ use rookery_executor::executor::Switch;
 use rookery_executor::trial::stays;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
+use rookery_protocol::trouble::{Occurrence, TroubleKind};
 use rookery_protocol::{Digest, MatchId};
 use rookery_runtime::wasm::Module;
 use rookery_store::{Cas, MatchRow, MatchStatus, Pin};
@@ -146,6 +147,18 @@ async fn try_upgrade(matches: &Arc<Matches>, match_id: MatchId, digest: Digest, 
     if row.digest == digest {
         return Ok(());
     }
+    let upgraded = try_and_switch(matches, &row, module, care).await;
+    if let Err(refusal) = &upgraded
+        && let Some(reason) = refusal.details.get("reason").and_then(|reason| reason.as_str())
+    {
+        let occurrence = Occurrence::new(TroubleKind::UpgradeFailed, reason);
+        matches.logs.trouble(match_id, &row.module, &occurrence);
+    }
+    upgraded
+}
+
+async fn try_and_switch(matches: &Arc<Matches>, row: &MatchRow, module: Module, care: Care) -> Result<(), Refusal> {
+    let (match_id, digest) = (row.id, module.digest());
     if care == Care::Tried {
         try_on_a_copy(matches, match_id, module.clone()).await?;
     }
@@ -190,6 +203,8 @@ pub(super) async fn switch(matches: &Matches, match_id: MatchId, module: Module,
     };
     match pin_until_known(matches, &pin).await {
         Cas::Done => {
+            // Trouble that the new version still has is news to its author.
+            matches.logs.close_ledger(match_id);
             matches.executor.thaw(match_id, epoch);
             matches
                 .context

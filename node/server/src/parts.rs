@@ -140,7 +140,7 @@ pub(super) fn build(
     let lineage = Lineage::new(Arc::clone(context), peers.clone(), Box::new(move |id| held.has(id)));
     let mail = MailRouter::new(&matches);
     let records = Records::start(context);
-    let logs = Logs::start(context);
+    let logs = Arc::clone(matches.logs());
     let recordings = Arc::new(Recordings::new(&context.config().node.data_dir));
     let recorder = Recorder::start(context, &executor);
     let (callbacks, requests) = ExecutorHost::start(ExecutorHostParts {

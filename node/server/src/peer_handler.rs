@@ -258,7 +258,10 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
         PeerRequest::Seats { players } => PeerAnswer::Seats(node.hub.seats_here(&players)),
         PeerRequest::Summary => PeerAnswer::Summary(summary(&node)),
         PeerRequest::View { target: match_id } => match node.matches.executor().view(match_id).await {
-            Some(view) => PeerAnswer::View(Box::new(view)),
+            Some(view) => PeerAnswer::View(Box::new(peer::MatchView {
+                trouble: node.logs.trouble_of(match_id),
+                ..view
+            })),
             None => PeerAnswer::NotHere,
         },
         PeerRequest::Views { after, limit, module } => {
@@ -306,6 +309,7 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
             PeerAnswer::Done
         }
         PeerRequest::Log { target, after_us } => PeerAnswer::Log(node.logs.waiting(target, after_us)),
+        PeerRequest::Trouble => PeerAnswer::Trouble(node.logs.trouble_of_modules()),
         PeerRequest::Profile { target, for_ms } => profile(&node.matches, target, Duration::from_millis(for_ms)).await,
         PeerRequest::State { target } => {
             let held = node.matches.executor().state(target).await;

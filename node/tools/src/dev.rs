@@ -11,6 +11,7 @@ mod nodes;
 pub mod outside;
 pub mod project;
 mod release;
+mod settings;
 mod view;
 mod watch;
 

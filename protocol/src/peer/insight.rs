@@ -6,6 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::MatchFailure;
+use crate::trouble::Trouble;
 
 /// The longest time for which a match is sampled at once.
 pub const PROFILE_MAX: Duration = Duration::from_secs(60);
@@ -22,6 +23,10 @@ pub struct LogLine {
     /// Of a line that tells of a failed call.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Box<MatchFailure>>,
+    /// Of a line that only keeps a count. Readers of the log get none of these.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(skip))]
+    pub trouble: Option<Box<Trouble>>,
 }
 
 impl LogLine {
@@ -31,7 +36,8 @@ impl LogLine {
             let frames: usize = failure.backtrace.iter().map(String::len).sum();
             200 + failure.input.len() + failure.message.len() + frames
         });
-        50 + self.text.len() + failure
+        let trouble = self.trouble.as_ref().map_or(0, |trouble| 120 + trouble.example.len());
+        50 + self.text.len() + failure + trouble
     }
 }
 

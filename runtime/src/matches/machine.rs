@@ -130,6 +130,7 @@ impl Match {
         // What a component does while it is instantiated belongs to no event, so it is discarded.
         instance.state_mut().roll_back();
         instance.state_mut().call.log.clear();
+        instance.state_mut().call.trouble.clear();
         Ok(Match {
             cpu: instance.state().part.start.limits.cpu(module.manifest()),
             instance,

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use rookery_protocol::Seat;
 use rookery_protocol::client::{LeaveReason, PayloadCodec, Role};
+use rookery_protocol::trouble::TroubleKind;
 use wasmtime::component::WasmList;
 
 use self::call::{Call, Undo};
@@ -157,6 +158,14 @@ impl HostState {
         }
     }
 
+    /// An output for a player who has left is usual. One for a seat that nobody ever had is the author's mistake.
+    fn check_seat(&mut self, seat: Seat) {
+        if seat == 0 || seat >= self.part.next_seat {
+            let example = format!("an output for seat {seat} is dropped: nobody has had that seat");
+            self.call.count(TroubleKind::ValueLost, &example);
+        }
+    }
+
     /// The audience without empty seats; none if nobody is left, so that no output is made.
     fn audience(&self, to: bindings::Audience) -> Option<Audience> {
         let seated = |seat: &Seat| self.part.seats.contains(*seat);
@@ -187,10 +196,9 @@ impl HostState {
         match effect.request() {
             Some(request) => self.refuse_request(request, "busy"),
             None => {
-                self.log_from_host(
-                    LogLevel::Warn,
-                    "the outbox is full: a request without an answer was dropped".into(),
-                );
+                let line = "the outbox is full: a request without an answer was dropped";
+                self.call.count(TroubleKind::RequestFailed, line);
+                self.log_from_host(LogLevel::Warn, line.into());
                 Ok(())
             }
         }

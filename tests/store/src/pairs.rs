@@ -154,6 +154,7 @@ async fn a_log_keeps_its_newest_lines_as_they_were_and_goes_with_its_match(place
     let store = place.open().await;
     let id = store.create_match(new_match()).await.unwrap().id;
     let line = |at_us: u64| LogLine {
+        trouble: None,
         at_us,
         level: "info".into(),
         text: format!("{at_us} \0'\"\n😀"),

@@ -7,6 +7,7 @@ use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::insight::MatchProfile;
 use rookery_protocol::peer::{MatchFailure, PeerAnswer, PeerRequest};
+use rookery_protocol::trouble::Trouble;
 
 use super::Operator;
 use crate::ops::insight::LogPage;
@@ -26,16 +27,17 @@ impl Operator {
             id: row.id,
             status: row.status.as_str().into(),
             cursor: lines.last().map_or(after_us, |line| line.at_us).to_string(),
-            lines,
+            lines: Vec::from_iter(lines.into_iter().filter(|line| line.trouble.is_none())),
         })
     }
 
-    /// The last failed calls that the log of a match tells of, oldest first.
-    pub(super) async fn logged_failures(&self, match_id: MatchId) -> Result<Vec<MatchFailure>, Refusal> {
+    /// The last failed calls that the log of a match tells of, oldest first, and its counts of trouble.
+    pub(super) async fn logged_trouble(&self, match_id: MatchId) -> Result<(Vec<MatchFailure>, Vec<Trouble>), Refusal> {
         let lines = logs::read(&self.parts.peers, self.parts.context.store(), match_id, 0).await?;
+        let trouble = logs::merged(lines.iter().filter_map(|line| line.trouble.as_deref().cloned()));
         let mut failures: Vec<MatchFailure> = lines.into_iter().filter_map(|line| Some(*line.failure?)).collect();
         failures.drain(..failures.len().saturating_sub(FAILURES_MAX));
-        Ok(failures)
+        Ok((failures, trouble))
     }
 
     pub(super) async fn sample(&self, target: &str, time: Duration) -> Result<MatchProfile, Refusal> {

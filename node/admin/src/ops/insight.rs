@@ -1,4 +1,4 @@
-//! `/v1/matches/{id}/logs` and `/profile`: what authors learn of a match.
+//! `/v1/matches/{id}/logs` and `/profile`, and `/v1/trouble`: what authors learn of their matches.
 
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use axum::http::Method;
 use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::insight::{LogLine, MatchProfile, PROFILE_MAX};
+use rookery_protocol::trouble::ModuleTrouble;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -32,6 +33,15 @@ pub struct LogPage {
     pub cursor: String,
 }
 
+/// `GET /v1/trouble`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct TroubleView {
+    /// By module, kind and place.
+    pub trouble: Vec<ModuleTrouble>,
+    /// The nodes whose counts are included, each since its start.
+    pub nodes: Vec<String>,
+}
+
 #[derive(Debug, Deserialize, JsonSchema)]
 struct LogRequest {
     #[serde(default)]
@@ -47,6 +57,16 @@ struct ProfileRequest {
 
 pub(super) fn api<O: Operations>() -> Api<O> {
     Api::new()
+        .route(
+            Route::new(
+                Method::GET,
+                "/v1/trouble",
+                Class::View,
+                "The trouble of each module's matches",
+            )
+            .answer::<TroubleView>(),
+            trouble::<O>,
+        )
         .route(
             Route::new(
                 Method::GET,
@@ -71,6 +91,10 @@ pub(super) fn api<O: Operations>() -> Api<O> {
             .also_for_zones(),
             profile::<O>,
         )
+}
+
+async fn trouble<O: Operations>(State(node): Node<O>) -> Answer<TroubleView> {
+    Ok(Json(node.trouble().await))
 }
 
 async fn log<O: Operations>(

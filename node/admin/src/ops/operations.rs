@@ -44,6 +44,10 @@ pub trait Operations: Send + Sync + 'static {
         let message = format!("no log of match {target} is kept here");
         async { Err(Refusal::new(ErrorCode::MatchNotFound, message)) }
     }
+    /// The trouble of each module.
+    fn trouble(&self) -> impl Future<Output = insight::TroubleView> + Send {
+        async { insight::TroubleView::default() }
+    }
     /// Samples a live match for this long.
     fn profile(&self, target: &str, _time: Duration) -> impl Future<Output = Result<MatchProfile, Refusal>> + Send {
         let message = format!("match {target} cannot be profiled here");

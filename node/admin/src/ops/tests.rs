@@ -55,6 +55,7 @@ fn known_match() -> MatchView {
         outcome: None,
         reason: None,
         failures: Vec::new(),
+        trouble: Vec::new(),
         usage: None,
         waits: None,
         record: None,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use rookery_protocol::client::PayloadCodec;
 use rookery_protocol::peer::{AffectedMatches, LastUpgrade, MatchFailure, MatchUsage};
+use rookery_protocol::trouble::Trouble;
 use rookery_protocol::{Digest, MatchId, PlayerId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -276,6 +277,9 @@ pub struct MatchView {
     /// The latest calls of the match logic that were aborted, oldest first. The owner keeps them as long as it has the match.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<MatchFailure>,
+    /// What the match has dropped, swallowed or was cut off for, the oldest first. A list of matches leaves it out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub trouble: Vec<Trouble>,
     /// How much of its budgets the match uses. None if the match's owner could not be asked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub usage: Option<MatchUsage>,

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use rookery_cluster::directory::Tenure;
 use rookery_protocol::peer::{Down, MailMessage, MatchFailure, Receipt};
+use rookery_protocol::trouble::Occurrence;
 use rookery_protocol::{MatchId, NodeLife, PlayerId};
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::machine::{Failure, LogLevel};
@@ -66,6 +67,8 @@ pub trait Callbacks: Send + Sync + 'static {
     fn log(&self, match_id: MatchId, module: &str, level: LogLevel, line: String);
     /// The match's next lines and failed calls are those of this spectator or refused player, or nobody's again.
     fn log_for(&self, _match_id: MatchId, _visitor: Option<PlayerId>) {}
+    /// The match has dropped or swallowed something.
+    fn trouble(&self, _match_id: MatchId, _module: &str, _occurrence: &Occurrence) {}
     /// The match is live on this node, under this tenure.
     fn match_here(&self, match_id: MatchId, tenure: Tenure, name: Option<&str>);
     /// The match is not live on this node any more.

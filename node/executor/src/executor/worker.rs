@@ -490,6 +490,7 @@ impl Worker {
                 RoomEffect::Reserved(reply) => drop(reply.send(Ok(()))),
                 RoomEffect::Log { level, line } => self.callbacks.log(match_id, owned.room.module(), level, line),
                 RoomEffect::LogFor(visitor) => self.callbacks.log_for(match_id, visitor),
+                RoomEffect::Trouble(trouble) => self.callbacks.trouble(match_id, owned.room.module(), &trouble),
                 RoomEffect::Keep(taken) => self.callbacks.keep_recording(match_id, *taken),
                 RoomEffect::RollBack => self.callbacks.roll_back(match_id),
                 RoomEffect::Failure(failure) => self.callbacks.call_failed(match_id, owned.room.module(), &failure),

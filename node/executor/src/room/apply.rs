@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rookery_protocol::client::Role;
+use rookery_protocol::trouble::{Occurrence, TroubleKind};
 use rookery_protocol::{PlayerId, Seat};
 
 use super::{MatchEnd, Phase, Room, RoomEffect, SavedState, missed};
@@ -100,22 +101,8 @@ impl Room {
             out.push(RoomEffect::Seated { player });
         }
         let first_line = out.len();
-        for (level, line) in self.applied.log.drain(..) {
-            let Some(dropped) = self.log_limiter.allow(now_ms, level) else {
-                self.counts.log_dropped += 1;
-                continue;
-            };
-            if dropped > 0 {
-                let line = format!(
-                    "{dropped} lines before this were not written: the match writes more than {} a second",
-                    log_limit::LINES_PER_SECOND
-                );
-                out.push(RoomEffect::Log {
-                    level: LogLevel::Warn,
-                    line,
-                });
-            }
-            out.push(RoomEffect::Log { level, line });
+        if !self.applied.log.is_empty() || !self.applied.trouble.is_empty() {
+            self.write_log(now_ms, out);
         }
         self.follow_ups.extend(self.applied.follow_ups.drain(..));
         if !self.applied.effects.is_empty() {
@@ -179,6 +166,37 @@ impl Room {
         self.report_end(now_ms, out);
     }
 
+    /// Hands on the trouble of the last event, and those of its lines that the rate allows.
+    fn write_log(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
+        out.extend(self.applied.trouble.drain(..).map(Box::new).map(RoomEffect::Trouble));
+        let dropped_before = self.counts.log_dropped;
+        for (level, line) in self.applied.log.drain(..) {
+            let Some(dropped) = self.log_limiter.allow(now_ms, level) else {
+                self.counts.log_dropped += 1;
+                continue;
+            };
+            if dropped > 0 {
+                let line = format!(
+                    "{dropped} lines before this were not written: the match writes more than {} a second",
+                    log_limit::LINES_PER_SECOND
+                );
+                out.push(RoomEffect::Log {
+                    level: LogLevel::Warn,
+                    line,
+                });
+            }
+            out.push(RoomEffect::Log { level, line });
+        }
+        if let count @ 1.. = self.counts.log_dropped - dropped_before {
+            let example = format!(
+                "the match logs more than {} lines a second",
+                log_limit::LINES_PER_SECOND
+            );
+            let occurrence = Occurrence::new(TroubleKind::LogDropped, example);
+            out.push(RoomEffect::Trouble(Box::new(Occurrence { count, ..occurrence })));
+        }
+    }
+
     /// A call of the match logic was cut off. The match was restored to its state before the call, or is over.
     fn note_failure(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         self.incidents.note(self.game.part().start(), &self.applied);
@@ -222,6 +240,10 @@ impl Room {
                 // The caller still needs the results of the event that ended the match, so this event gets its own.
                 let mut applied = Applied::default();
                 self.game.apply(now_ms, Event::Save, &mut applied);
+                if let Some(failure) = &applied.failure {
+                    let example = format!("the last `save` failed: {}{}", failure.message, failure.frames());
+                    out.push(RoomEffect::trouble(TroubleKind::SaveFailed, example));
+                }
                 if let Some(state) = applied.saved {
                     let event = self.game.part().event_no();
                     saving.began(now_ms, event);

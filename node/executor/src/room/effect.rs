@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::{HandedStream, MailMessage, MatchFailure, Over, Receipt};
+use rookery_protocol::trouble::{Occurrence, TroubleKind};
 use rookery_protocol::{MatchId, NodeLife, PlayerId, SessionId};
 use tokio::sync::oneshot;
 
@@ -48,10 +49,18 @@ pub enum RoomEffect {
     LogFor(Option<PlayerId>),
     /// A call of the match logic was cut off.
     Failure(Box<MatchFailure>),
+    /// The match has dropped or swallowed something.
+    Trouble(Box<Occurrence>),
     /// The match failed for good. This is its recording.
     Keep(Box<MatchCapture>),
     /// The version that the match was upgraded to keeps failing. The match rests until it is rolled back or stays.
     RollBack,
+}
+
+impl RoomEffect {
+    pub(super) fn trouble(kind: TroubleKind, example: impl Into<String>) -> Self {
+        Self::Trouble(Box::new(Occurrence::new(kind, example)))
+    }
 }
 
 /// The state of a match that is handed over to another node.

@@ -7,6 +7,7 @@
 
 use rookery_protocol::client::LeaveReason;
 use rookery_protocol::peer::{Item, Up, UpBody};
+use rookery_protocol::trouble::TroubleKind;
 use rookery_protocol::{NodeLife, PlayerId, Seat};
 use rookery_runtime::matches::event::{Amendment, Event, Outcome};
 use rookery_state::steps::StepRule;
@@ -14,6 +15,8 @@ use rookery_state::steps::StepRule;
 use super::failed_inputs::{INPUT_DROPPED, INPUT_SLOWED, failure_of};
 use super::pacing::{Due, Input, Offered, Pacing};
 use super::{Phase, Room, RoomEffect};
+
+const SLOWED: &str = "the seat is slowed down, because its calls keep failing";
 
 impl Room {
     pub(super) fn input(&mut self, now_ms: u64, from: &NodeLife, number: u64, input: Input, out: &mut Vec<RoomEffect>) {
@@ -97,7 +100,12 @@ impl Room {
                 );
                 self.warn(now_ms, line, out);
             }
-            Offered::Dropped => self.refuse_unnumbered(seat, id.filter(|_| n == 0), INPUT_DROPPED),
+            // The gateway resends an input that has a number.
+            Offered::Dropped if n > 0 => {}
+            Offered::Dropped => {
+                out.push(dropped(seat, "it sends more than the manifest's pace"));
+                self.refuse_unnumbered(seat, id, INPUT_DROPPED);
+            }
         }
         None
     }
@@ -124,11 +132,13 @@ impl Room {
                 lag_ms => Event::LaggedMessage { seat, n, lag_ms, data },
             }
         } else if n == 0 {
+            out.push(dropped(seat, SLOWED));
             return self.refuse_unnumbered(seat, id, INPUT_SLOWED);
         } else if self.has_copy_before_0_4 {
             // That copy cannot skip an input. The gateway resends it until the pause is over.
             return self.drop_waiting_inputs(seat);
         } else {
+            out.push(dropped(seat, SLOWED));
             Event::Amend(Box::new(Amendment {
                 skipped_input: Some((seat, n)),
                 ..Amendment::default()
@@ -280,6 +290,13 @@ impl Room {
     pub(super) fn resend_failures(&mut self, index: usize, seat: Seat) {
         self.streams[index].repeat_failures(self.failed_inputs.items(seat));
     }
+}
+
+fn dropped(seat: Seat, why: &str) -> RoomEffect {
+    RoomEffect::trouble(
+        TroubleKind::InputDropped,
+        format!("an input of seat {seat} is dropped: {why}"),
+    )
 }
 
 /// The input that a gateway's message is, if it is one.

@@ -99,7 +99,9 @@ impl Room {
         self.apply(now_ms, Event::Save, out);
         let Some(state) = self.applied.saved.take() else {
             let failure = self.applied.failure.take();
-            let why = failure.map(|failure| failure.to_string()).unwrap_or_default();
+            let why = failure
+                .map(|failure| format!("{failure}{}", failure.frames()))
+                .unwrap_or_default();
             return Err(format!("the match could not be saved: {why}"));
         };
         let by = self.config.version.to_string();

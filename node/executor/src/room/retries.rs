@@ -10,6 +10,7 @@
 
 #![deny(clippy::disallowed_methods)]
 
+use rookery_protocol::trouble::TroubleKind;
 use rookery_runtime::matches::event::{Amendment, Event, Outcome};
 
 use super::{Room, RoomEffect};
@@ -61,7 +62,12 @@ impl Room {
                 true => "the match's backup is on a node of 0.1.0",
                 false => "too many calls have failed",
             };
-            self.warn(now_ms, format!("timer {id} failed and is not set again: {why}"), out);
+            self.report(
+                now_ms,
+                TroubleKind::TimerDropped,
+                format!("timer {id} failed and is not set again: {why}"),
+                out,
+            );
             return None;
         }
         // Timers that were cancelled meanwhile stay in the map.

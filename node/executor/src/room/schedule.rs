@@ -5,7 +5,9 @@
 #![deny(clippy::disallowed_methods)]
 
 use rookery_protocol::client::LeaveReason;
+use rookery_protocol::trouble::TroubleKind;
 use rookery_protocol::{PlayerId, Seat};
+use rookery_runtime::matches::machine::LogLevel;
 
 use super::{Phase, Room, RoomEffect};
 use crate::stream::Stream;
@@ -168,6 +170,7 @@ impl Room {
             self.apply(at_ms, Event::Tick { elapsed_ms }, out);
             let hz = self.game.part().start().tick_hz;
             if let Some((level, line)) = self.tick_pace.ticked(now_ms, self.applied.cpu, hz) {
+                out.extend((level == LogLevel::Warn).then(|| RoomEffect::trouble(TroubleKind::SlowTicks, &line)));
                 out.push(RoomEffect::Log { level, line });
             }
             self.drain_follow_ups(now_ms, has_time, out);

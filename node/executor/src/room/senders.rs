@@ -6,6 +6,7 @@
 #![deny(clippy::disallowed_methods)]
 
 use rookery_protocol::peer::{MailBody, MailMessage, MailSender};
+use rookery_protocol::trouble::TroubleKind;
 use rookery_runtime::matches::event::{Amendment, Event, Stamp};
 
 use super::{Room, RoomEffect};
@@ -44,7 +45,7 @@ impl Room {
             "{what} from {} is refused: the manifest accepts only its namespace, and {why}",
             stamp.from
         );
-        self.warn(now_ms, line, out);
+        self.report(now_ms, TroubleKind::MailDropped, line, out);
         self.counts.mail_refused += 1;
         let amendment = Amendment {
             refused: Some(stamp),

@@ -14,7 +14,12 @@ impl Room {
     /// Marks the last event's lines and its failure, which are among the effects from `first` on, if the event was a visitor's.
     /// `leaver` is the spectator whose seat it has freed.
     pub(super) fn mark_visitors_lines(&self, first: usize, leaver: Option<PlayerId>, out: &mut Vec<RoomEffect>) {
-        let is_line = |effect: &RoomEffect| matches!(effect, RoomEffect::Log { .. } | RoomEffect::Failure(_));
+        let is_line = |effect: &RoomEffect| {
+            matches!(
+                effect,
+                RoomEffect::Log { .. } | RoomEffect::Failure(_) | RoomEffect::Trouble(_)
+            )
+        };
         if out[first..].iter().any(is_line)
             && let Some(visitor) = leaver.or_else(|| self.visitor())
         {

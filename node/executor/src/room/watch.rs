@@ -9,6 +9,7 @@
 use std::time::Duration;
 
 use rookery_protocol::peer::{LastUpgrade, UpgradeState};
+use rookery_protocol::trouble::TroubleKind;
 use rookery_runtime::matches::event::Event;
 use rookery_runtime::matches::machine::{IncludeRing, LogLevel};
 use rookery_runtime::wasm::Module;
@@ -208,6 +209,7 @@ impl Room {
             "version {failed} kept failing, and the match has returned to {version}: {}",
             plan.how
         );
+        out.push(RoomEffect::trouble(TroubleKind::UpgradeFailed, &line));
         out.push(RoomEffect::Log { level, line });
         self.end_watch(now_ms, UpgradeState::Returned, Some(plan.how));
         self.failed_timers.clear();
@@ -223,6 +225,7 @@ impl Room {
         if self.failed_watch().is_some() {
             let (level, version) = (LogLevel::Error, &self.config.version);
             let line = format!("version {version} keeps failing, and the match cannot return to the one before: {why}");
+            out.push(RoomEffect::trouble(TroubleKind::UpgradeFailed, &line));
             out.push(RoomEffect::Log { level, line });
             self.end_watch(now_ms, UpgradeState::Stuck, Some(why));
         }

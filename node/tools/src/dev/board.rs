@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rookery_protocol::Digest;
+use rookery_protocol::trouble::TroubleKind;
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::console::say;
 use crate::script::site::Site;
@@ -17,19 +18,25 @@ const LINES_MAX: usize = 100;
 /// A line that is one of the last so many is counted, and not shown again: a tick may throw twenty times a second.
 const REPEATS_WITHIN: usize = 3;
 
+/// Warnings of a node that also come as trouble, as those of failed calls do.
+const TOLD_OTHERWISE: [&str; 2] = ["a match was not created", "a match was not upgraded"];
+
 pub(super) type SharedBoard = Arc<Mutex<Board>>;
 
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Board {
     /// For each source, the version that was published last.
     pub(super) modules: Vec<Option<Module>>,
-    /// Why each module, and then the page, is not as the files say.
+    /// Why each module, then the page and last the configuration is not as the files say.
     pub(super) faults: Vec<Option<String>>,
     /// Changes when the page is to be loaded again.
     pub(super) page: u32,
     #[serde(skip)]
     pub(super) site: Option<Arc<Site>>,
     lines: VecDeque<Line>,
+    /// The latest examples of trouble.
+    #[serde(skip)]
+    examples: VecDeque<String>,
 }
 
 #[derive(Debug, Clone, Serialize)]
@@ -49,7 +56,13 @@ struct Line {
 impl Board {
     /// Makes room for so many modules.
     pub(super) fn expect(&mut self, modules: usize) {
-        (self.modules, self.faults) = (vec![None; modules], vec![None; modules + 1]);
+        (self.modules, self.faults) = (vec![None; modules], vec![None; modules + 2]);
+    }
+
+    /// Shows why the nodes have not taken the configuration, or that they have.
+    pub(super) fn show_settings(&mut self, fault: Option<String>) {
+        self.faults.pop();
+        self.faults.push(fault.inspect(|fault| say(fault)));
     }
 
     /// The names of the modules that are published.
@@ -88,40 +101,62 @@ impl Board {
         let Ok(Value::Object(mut fields)) = serde_json::from_str(line) else {
             return self.tell(format!("{node}: {line}"), true);
         };
-        let mut take = |name: &str| {
-            fields
-                .remove(name)
-                .as_ref()
-                .and_then(Value::as_str)
-                .unwrap_or_default()
-                .to_owned()
-        };
-        let [_, frames, level, target, message, call, said, why] = [
-            "timestamp",
-            "backtrace",
-            "level",
-            "target",
-            "message",
-            "call",
-            "said",
-            "why",
-        ]
-        .map(&mut take);
-        if target == "module" {
-            self.tell(message.replace("\\n    at ", "\n    at "), level == "ERROR");
-        } else if call.is_empty() {
+        let [_, level, target, message] =
+            ["timestamp", "level", "target", "message"].map(|name| take(&mut fields, name));
+        if target == "trouble" {
+            self.hear_trouble(fields);
+        } else if target == "module" {
+            let text = message.replace("\\n    at ", "\n    at ");
+            // What a match throws comes next as trouble, and other trouble comes before its line.
+            let is_trouble = level == "ERROR" && is_thrown(&text) && !fields.contains_key("function")
+                || self.examples.contains(&text);
+            if !is_trouble {
+                self.tell(text, level == "ERROR");
+            }
+        } else if message == "a function failed" {
+            let [call, said, frames] = ["call", "said", "backtrace"].map(|name| take(&mut fields, name));
+            // If it has thrown, the line before says where.
+            if !is_thrown(&said) {
+                let frames = frames.split(" < ").filter(|frame| !frame.is_empty());
+                let frames: String = frames.map(|frame| format!("\n    at {frame}")).collect();
+                self.tell(format!("`{call}` was undone: {said}{frames}"), true);
+            }
+        } else if !fields.contains_key("call") && !TOLD_OTHERWISE.contains(&&*message) {
+            let [_, said, why] = ["backtrace", "said", "why"].map(|name| take(&mut fields, name));
             let fields: String = fields.iter().map(|(name, value)| format!(" {name}={value}")).collect();
             self.tell(
                 format!("{node}: {message}{fields} {said}{why}").trim_end().into(),
                 level == "ERROR",
             );
-        } else if !why.is_empty() {
-            self.tell(format!("`{call}` failed, and the match is over: {why}"), true);
-        } else if !said.starts_with("uncaught ") && !said.starts_with("panicked at ") {
-            // Otherwise it has thrown, and the line before says where.
-            let frames = frames.split(" < ").filter(|frame| !frame.is_empty());
-            let frames: String = frames.map(|frame| format!("\n    at {frame}")).collect();
-            self.tell(format!("`{call}` was undone: {said}{frames}"), true);
         }
+    }
+
+    /// Shows an example, and the count when that has reached 10, 100 and so on.
+    fn hear_trouble(&mut self, mut fields: Map<String, Value>) {
+        let [kind, place, example] = ["kind", "place", "example"].map(|name| take(&mut fields, name));
+        if kind == TroubleKind::UpgradeFailed.as_str() {
+            // The answer to the upgrade has said it, or the line of the rollback will.
+            return;
+        }
+        let example = example.replace(|sign: char| sign.is_control() && sign != '\n', " ");
+        self.examples.truncate(LINES_MAX);
+        self.examples.push_front(example.clone());
+        self.tell(example, true);
+        let count = fields.get("count").and_then(Value::as_u64).unwrap_or(0);
+        if count >= 10 && fields.get("has_grown") == Some(&Value::Bool(true)) {
+            let at = if place.is_empty() { "" } else { " at " };
+            say(format!("a match has had {count} × {kind}{at}{place} so far"));
+        }
+    }
+}
+
+fn is_thrown(text: &str) -> bool {
+    text.starts_with("uncaught ") || text.starts_with("panicked at ")
+}
+
+fn take(fields: &mut Map<String, Value>, name: &str) -> String {
+    match fields.remove(name) {
+        Some(Value::String(text)) => text,
+        _ => String::new(),
     }
 }

@@ -156,9 +156,14 @@ impl Builder {
     }
 
     fn show(&self, part: usize, built: anyhow::Result<()>) {
-        self.board.lock().faults[part] = built
+        let mut board = self.board.lock();
+        let then = match board.modules.get(part) {
+            Some(Some(_)) => "\nthis version is not live; the one before plays on",
+            _ => "",
+        };
+        board.faults[part] = built
             .err()
-            .map(|error| format!("{error:#}"))
+            .map(|error| format!("{error:#}{then}"))
             .inspect(|fault| say(fault));
     }
 
@@ -190,6 +195,10 @@ impl Builder {
                 format!("with the input {{}} and no other data, which any client can send, {text}"),
                 true,
             );
+        }
+        for finding in report.findings.iter().filter(|it| it.text.starts_with("save failed")) {
+            let text = finding.text.replacen(" failed, trap: ", " failed: ", 1);
+            self.board.lock().tell(format!("warning: {text}"), true);
         }
         let Some(manifest) = &report.manifest else {
             bail!("{report}")

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 
 use rookery_admin::ops::view::MatchView;
+use rookery_hosting::logs::merged;
+use rookery_protocol::trouble::Trouble;
 use serde::Serialize;
 
 use super::nodes::Nodes;
@@ -19,6 +21,8 @@ pub(super) struct Figures {
     /// The longest call of a live match, and the time at which a call is cut.
     longest_us: u64,
     limit_us: u64,
+    /// The trouble of its live matches.
+    trouble: Vec<Trouble>,
 }
 
 /// The figures of the modules that have run. It blocks, and leaves out a node that does not answer.
@@ -37,6 +41,8 @@ pub(super) fn gather(nodes: &Nodes, matches: &[MatchView]) -> BTreeMap<String, F
         // A list has no budgets.
         let path = format!("/v1/matches/{}", segment(&found.id.to_string()));
         let view = nodes.ops().ok().and_then(|ops| ops.get::<MatchView>(&path).ok());
+        let trouble = view.iter().flat_map(|view| view.trouble.clone());
+        module.trouble = merged(std::mem::take(&mut module.trouble).into_iter().chain(trouble));
         let budgets = view
             .and_then(|view| view.usage)
             .into_iter()
@@ -48,7 +54,7 @@ pub(super) fn gather(nodes: &Nodes, matches: &[MatchView]) -> BTreeMap<String, F
     figures
 }
 
-/// How many matches of a module are asked for their longest call.
+/// How many matches of a module are asked for their longest call and their trouble.
 const ASKED_MAX: usize = 16;
 
 fn add_metrics(figures: &mut BTreeMap<String, Figures>, metrics: &str) {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use parking_lot::Mutex;
 use rookery_base::log::LogFormat;
+use rookery_config::{Config, Sources};
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -29,9 +30,12 @@ const LIMITS: [(&str, &str); 3] = [
     ("ROOKERY_LIMITS__MATCH_FAILURES", "10000"),
 ];
 
+/// The configuration file of a project that has none.
+const EMPTY: &str = "rookery.toml";
+
 pub(super) struct Nodes {
     pub(super) ports: Vec<Ports>,
-    config: PathBuf,
+    config: Mutex<Option<PathBuf>>,
     secret: String,
     log: Log,
     reports: mpsc::Sender<Report>,
@@ -51,15 +55,14 @@ impl Nodes {
             .prefix("rookery-dev-")
             .tempdir()
             .context("no temporary directory")?;
-        let empty = directory.path().join("rookery.toml");
-        std::fs::write(&empty, "")?;
+        std::fs::write(directory.path().join(EMPTY), "")?;
         let (reports, inbox) = mpsc::channel(process::REPORTS_MAX);
         let nodes = Self {
             ports,
-            config: config.unwrap_or(empty),
+            config: Mutex::new(config),
             secret: secret::fresh(),
             log: Log {
-                level,
+                level: format!("{level},trouble=debug"),
                 format: LogFormat::Json,
                 print: Arc::new(move |node, line| board.lock().hear(node, line)),
             },
@@ -73,14 +76,43 @@ impl Nodes {
         Ok((nodes, inbox))
     }
 
-    fn start_one(&self, index: u16) -> anyhow::Result<()> {
+    fn environment(&self, index: u16) -> Vec<(&'static str, String)> {
         let mut environment = local::environment(&self.ports, index, &self.secret, self.directory.path());
         environment.push(("ROOKERY_NODE__PLAYGROUND", "true".into()));
         // This process compiles the engine before it publishes, so no node has to.
         let engines = engines_dir().and_then(|dir| dir.into_os_string().into_string().ok());
         environment.extend(engines.map(|dir| ("ROOKERY_NODE__ENGINES_DIR", dir)));
         environment.extend(LIMITS.map(|(key, value)| (key, value.to_owned())));
-        let process = NodeProcess::start(index, &self.config, &environment, &self.log, self.reports.clone())?;
+        environment
+    }
+
+    /// Starts all nodes again with another configuration, unless that has a fault. Their database stays.
+    pub(super) async fn reconfigure(&self, file: Option<PathBuf>) -> anyhow::Result<()> {
+        let environment = self
+            .environment(0)
+            .into_iter()
+            .map(|(key, value)| (key.into(), value.into()));
+        Config::load(Sources {
+            file: Some(self.or_empty(file.clone())),
+            environment: environment.collect(),
+            ..Sources::default()
+        })?;
+        *self.config.lock() = file;
+        let (indices, processes): (Vec<u16>, Vec<_>) = std::mem::take(&mut *self.running.lock())
+            .into_iter()
+            .map(|(index, (process, _))| (index, process))
+            .unzip();
+        process::end_all(processes).await;
+        indices.into_iter().try_for_each(|index| self.start_one(index))
+    }
+
+    fn or_empty(&self, file: Option<PathBuf>) -> PathBuf {
+        file.unwrap_or_else(|| self.directory.path().join(EMPTY))
+    }
+
+    fn start_one(&self, index: u16) -> anyhow::Result<()> {
+        let (config, environment) = (self.or_empty(self.config.lock().clone()), self.environment(index));
+        let process = NodeProcess::start(index, &config, &environment, &self.log, self.reports.clone())?;
         self.running.lock().insert(index, (process, false));
         Ok(())
     }

@@ -13,6 +13,7 @@ use super::board::SharedBoard;
 use super::builder::{Builder, Page, Source};
 use super::nodes::Nodes;
 use super::outside::OutsidePage;
+use super::settings::Settings;
 use super::view;
 use crate::console::say;
 use crate::local::{Ports, check_free, listen_for_stop};
@@ -24,6 +25,8 @@ const CHECK_EVERY: Duration = Duration::from_millis(40);
 
 /// The configuration that a project may have.
 const WORLD: &str = "world.toml";
+
+const OFFLINE: &str = "a world is not online yet; `rookery status` says why";
 
 #[derive(Debug)]
 pub struct Options {
@@ -75,11 +78,17 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
         Page::Own(_) | Page::Outside => web.local_addr()?,
         Page::None => SocketAddr::from((Ipv4Addr::LOCALHOST, ports[0].client)),
     };
-    let mut worlds = sources
+    let worlds = sources
         .iter()
         .filter_map(Source::script)
         .map(|script| script.root.join(WORLD));
-    let config = options.config.or_else(|| worlds.find(|file| file.is_file()));
+    let settings = Settings::new(
+        options
+            .config
+            .clone()
+            .map_or_else(|| worlds.collect(), |file| vec![file]),
+    );
+    let config = options.config.or_else(|| settings.file());
     let board = SharedBoard::default();
     let (nodes, reports) = Nodes::start(ports, config, options.log_level, Arc::clone(&board))?;
     let nodes = Arc::new(nodes);
@@ -88,7 +97,7 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
     let announce = async || {
         let is_published = board.lock().modules.iter().all(Option::is_some);
         if is_published && !nodes.wait_for_worlds().await? {
-            say("a world is not online yet; `rookery status` says why");
+            say(OFFLINE);
         }
         let Ports { client, peer, ops } = nodes.ports[0];
         say(format!(
@@ -108,7 +117,7 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
         _ = stop.next() => Ok(()),
         ended = nodes.supervise(reports) => ended,
         ended = axum::serve(web, routes) => ended.context("the web server ended"),
-        ended = watch(builder, &nodes, announce) => ended,
+        ended = watch(builder, settings, &nodes, &board, announce) => ended,
     };
     nodes.end().await;
     ended.map(|()| ExitCode::SUCCESS)
@@ -117,11 +126,16 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
 /// Builds when the nodes are ready, announces that, and builds again after each change.
 async fn watch(
     mut builder: Builder,
+    mut settings: Settings,
     nodes: &Nodes,
+    board: &SharedBoard,
     announce: impl AsyncFnOnce() -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let mut announce = Some(announce);
     loop {
+        if announce.is_none() && settings.has_changed() {
+            reconfigure(settings.file(), nodes, board).await;
+        }
         let needed = if announce.is_some() { nodes.ports.len() } else { 1 };
         let has_work = nodes.ready().len() >= needed && builder.has_work();
         tokio::time::sleep(CHECK_EVERY).await;
@@ -136,4 +150,25 @@ async fn watch(
             }
         }
     }
+}
+
+/// Has the nodes take a changed configuration, and then the pages load again.
+async fn reconfigure(file: Option<PathBuf>, nodes: &Nodes, board: &SharedBoard) {
+    let fault = nodes.reconfigure(file).await.err();
+    let fault = fault.map(|error| format!("{error:#}\nthe nodes keep the configuration that they have"));
+    if fault.is_none() {
+        while nodes.ready().len() < nodes.ports.len() {
+            tokio::time::sleep(CHECK_EVERY).await;
+        }
+        if !nodes.wait_for_worlds().await.unwrap_or(false) {
+            say(OFFLINE);
+        }
+        let mut board = board.lock();
+        board.tell(
+            "the configuration has changed, and the nodes have started again with it".into(),
+            false,
+        );
+        board.page = rand::random();
+    }
+    board.lock().show_settings(fault);
 }

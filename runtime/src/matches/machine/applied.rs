@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use rookery_protocol::trouble::Occurrence;
 
 use super::syncing::Step;
 use crate::matches::effect::{Effect, EffectId};
@@ -47,6 +48,8 @@ pub struct Applied {
     /// The state that [`Event::Save`] returned.
     pub saved: Option<Bytes>,
     pub log: Vec<(LogLevel, String)>,
+    /// What the event has dropped or swallowed, apart from a failed call.
+    pub trouble: Vec<Occurrence>,
 }
 
 impl Applied {
@@ -64,6 +67,7 @@ impl Applied {
         self.given_up = None;
         self.saved = None;
         self.log.clear();
+        self.trouble.clear();
     }
 
     /// The checksum of all that came out of the event, as the journal stores it.

@@ -61,6 +61,7 @@ impl Match {
         );
         applied.follow_ups.append(&mut host.call.follow_ups);
         applied.log.append(&mut host.call.log);
+        applied.trouble.append(&mut host.call.trouble);
         if let Some(outcome) = host.call.finished.take() {
             host.part.finishing.get_or_insert(Finishing::Finished { outcome });
         }

@@ -6,8 +6,10 @@
 
 use bytes::Bytes;
 
+use rookery_protocol::trouble::TroubleKind;
+
 use super::events::CallResult;
-use super::{Applied, GivenUp, LogLevel, Match, State};
+use super::{Applied, GivenUp, Match, State};
 use crate::matches::effect::Effect;
 use crate::matches::event::{Event, Topic};
 use crate::matches::part::Finishing;
@@ -49,7 +51,7 @@ impl Match {
         let dropped = asked - call.effects.len() + refused;
         if called.is_ok() && dropped > 0 {
             let line = format!("{dropped} requests of match.ending were not made: transfers, or too many at once");
-            call.log.push((LogLevel::Warn, line));
+            call.warn(TroubleKind::RequestFailed, line);
         }
         // A match that was ended from outside may still state its outcome.
         if called.is_ok() && call.finished.is_some() {

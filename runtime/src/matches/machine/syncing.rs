@@ -6,9 +6,10 @@
 
 use bytes::Bytes;
 use rookery_protocol::client::Role;
+use rookery_protocol::trouble::TroubleKind;
 use rookery_state::Replica;
 
-use super::{Applied, LogLevel, Match};
+use super::{Applied, Match};
 use crate::matches::event::{Event, Outcome};
 use crate::matches::output::Body;
 use crate::wasm::give_way::give_way;
@@ -80,8 +81,9 @@ impl HostState {
             place,
             bytes: bytes.into(),
         });
-        call.log
-            .extend(faults.iter().map(|fault| (LogLevel::Warn, fault.to_string())));
+        for fault in faults {
+            call.warn(TroubleKind::ValueLost, fault.to_string());
+        }
         call.puts.clear();
     }
 }

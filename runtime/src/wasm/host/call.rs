@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rookery_protocol::Seat;
+use rookery_protocol::trouble::{Occurrence, TroubleKind};
 use rookery_state::Puts;
 
 use super::LogLevel;
@@ -22,6 +23,7 @@ pub(crate) struct Call {
     pub(crate) follow_ups: Vec<Event>,
     pub(crate) finished: Option<Bytes>,
     pub(crate) log: Vec<(LogLevel, String)>,
+    pub(crate) trouble: Vec<Occurrence>,
     pub(crate) puts: Puts,
     /// Whether the event has reached the guest.
     pub(crate) has_called_guest: bool,
@@ -76,6 +78,7 @@ impl Call {
             follow_ups: Vec::new(),
             finished: None,
             log: Vec::new(),
+            trouble: Vec::new(),
             puts: Puts::default(),
             has_called_guest: false,
             lag_ms: 0,
@@ -113,6 +116,20 @@ impl Call {
         self.host_calls = 0;
         self.bytes = 0;
         self.log_lines = 0;
+    }
+
+    /// Counts trouble that the host has found. A call may cause thousands, so those of a kind are added up here.
+    pub(crate) fn count(&mut self, kind: TroubleKind, example: &str) {
+        match self.trouble.iter_mut().find(|it| it.kind == kind && it.place.is_none()) {
+            Some(before) => before.count += 1,
+            None => self.trouble.push(Occurrence::new(kind, example)),
+        }
+    }
+
+    /// Counts trouble that the host has found, and logs it.
+    pub(crate) fn warn(&mut self, kind: TroubleKind, line: String) {
+        self.count(kind, &line);
+        self.log.push((LogLevel::Warn, line));
     }
 
     /// The CPU time of the call so far.

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use rookery_protocol::Seat;
 use rookery_protocol::client::{LeaveReason, Role};
+use rookery_protocol::trouble::{Occurrence, TroubleKind};
 
 use super::{HostState, LogLevel, Undo, bindings};
 use crate::matches::effect::Effect;
@@ -35,6 +36,9 @@ impl bindings::rookery::game::room::Host for HostState {
         };
         self.charge(data.len() + listed)?;
         self.check_payload("what was sent", &data)?;
+        if let bindings::Audience::One(seat) = to {
+            self.check_seat(seat);
+        }
         if let Some(audience) = self.audience(to) {
             self.call.outputs.push((audience, Body::Data { data: data.into() }));
         }
@@ -46,7 +50,8 @@ impl bindings::rookery::game::room::Host for HostState {
         if let Some(data) = &data {
             self.check_payload("what was published", data)?;
         }
-        if to.is_some_and(|seat| !self.part.seats.contains(seat)) {
+        if let Some(seat) = to.filter(|seat| !self.part.seats.contains(*seat)) {
+            self.check_seat(seat);
             return Ok(());
         }
         let data = data.map(Bytes::from);
@@ -227,6 +232,13 @@ impl bindings::rookery::game::log::Host for HostState {
             bindings::Level::Warn => LogLevel::Warn,
             bindings::Level::Error => LogLevel::Error,
         };
+        if let Some(trouble) = Occurrence::of_line(&line) {
+            line.clone_from(&trouble.example);
+            self.call.trouble.push(trouble);
+            if level == LogLevel::Debug {
+                return Ok(());
+            }
+        }
         self.call.log.push((level, line));
         self.call.logged_at = self.call.host_calls;
         Ok(())
@@ -375,7 +387,7 @@ impl bindings::rookery::game::backfill::Host for HostState {
         let was = self.part.backfill.replace(seats);
         if self.part.start.is_locked && was.is_none() {
             let line = "the match has a password, so no queue sends it players";
-            self.call.log.push((LogLevel::Warn, line.into()));
+            self.call.warn(TroubleKind::RequestFailed, line.into());
         }
         self.call.undo.push(Undo::Backfill(was));
         Ok(())

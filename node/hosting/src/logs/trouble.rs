@@ -1,0 +1,93 @@
+//! The one way for a match's trouble: into the ledger, the metric, the match's log and the node's.
+
+use std::sync::Arc;
+
+use rookery_executor::Executor;
+use rookery_protocol::MatchId;
+use rookery_protocol::peer::insight::LogLine;
+use rookery_protocol::trouble::{ModuleTrouble, Occurrence, Trouble, TroubleKind};
+
+use super::ledger::Entry;
+use super::{LOOK_EVERY, Logs, Waiting};
+
+impl Logs {
+    pub(crate) fn trouble(&self, match_id: MatchId, module: &str, occurrence: &Occurrence) {
+        let Occurrence { kind, example, .. } = occurrence;
+        self.context.metrics().match_troubled(module, *kind, occurrence.count);
+        let mut waiting = self.waiting.lock();
+        let (visitor, now_us) = (waiting.visitors.get(&match_id).copied(), self.context.unix_ms() * 1_000);
+        let (entry, has_grown) = waiting.ledger.count((match_id, module), occurrence, visitor, now_us);
+        let count = entry.trouble.count;
+        if has_grown {
+            let entry = entry.clone();
+            self.log_count(&mut waiting, match_id, entry);
+        }
+        drop(waiting);
+        // `rookery dev` prints these. Two exceptions of one line may differ, and a match can have only few.
+        if has_grown
+            || matches!(
+                kind,
+                TroubleKind::Exception | TroubleKind::Budget | TroubleKind::SaveFailed
+            )
+        {
+            let (kind, place) = (kind.as_str(), occurrence.place.as_deref());
+            tracing::debug!(target: "trouble", target = %match_id, module, kind, place, count, has_grown, example, "a match has trouble");
+        }
+    }
+
+    /// Moves a match's counts into its log. Further trouble is counted afresh.
+    pub(crate) fn close_ledger(&self, match_id: MatchId) {
+        let mut waiting = self.waiting.lock();
+        for entry in waiting.ledger.close(match_id) {
+            self.log_count(&mut waiting, match_id, entry);
+        }
+    }
+
+    pub(super) fn close_ledgers(&self, is_gone: impl Fn(MatchId) -> bool) {
+        let matches = self.waiting.lock().ledger.matches();
+        for match_id in matches.into_iter().filter(|match_id| is_gone(*match_id)) {
+            self.close_ledger(match_id);
+        }
+    }
+
+    /// Closes the ledgers of matches that have left this node, or never began on it.
+    pub(crate) fn follow(self: &Arc<Self>, executor: Executor) {
+        let logs = Arc::clone(self);
+        self.context.spawn(async move {
+            loop {
+                tokio::time::sleep(LOOK_EVERY).await;
+                logs.close_ledgers(|match_id| executor.epoch_of(match_id).is_none());
+            }
+        });
+    }
+
+    fn log_count(&self, waiting: &mut Waiting, match_id: MatchId, Entry { trouble, visitor }: Entry) {
+        let line = LogLine {
+            at_us: self.context.unix_ms() * 1_000,
+            level: "debug".into(),
+            // Only a node of 0.3.0 shows the line.
+            text: format!("{} × {}", trouble.count, trouble.kind),
+            failure: None,
+            trouble: Some(Box::new(trouble)),
+        };
+        waiting.add_for(match_id, line, visitor, self.bytes_max() as usize);
+    }
+
+    /// The counts of a match that the store may lack, to be [`merged`](super::merged) with those that it has.
+    pub fn trouble_of(&self, match_id: MatchId) -> Vec<Trouble> {
+        let waiting = self.waiting.lock();
+        let lines = waiting.by_match.get(&match_id).into_iter().flat_map(|own| &own.lines);
+        let logged = lines.filter_map(|(line, _)| line.trouble.as_deref());
+        waiting.ledger.of_match(match_id).chain(logged).cloned().collect()
+    }
+
+    /// The counts of each module since this node started, with those examples that the store may lack.
+    pub fn trouble_of_modules(&self) -> Vec<ModuleTrouble> {
+        let mut all = self.waiting.lock().ledger.of_modules();
+        for ModuleTrouble { match_id, trouble, .. } in &mut all {
+            let own = self.trouble_of(*match_id).into_iter().find(|own| own.is_like(trouble));
+            trouble.example = own.map(|own| own.example).unwrap_or_default();
+        }
+        all
+    }
+}

@@ -1,0 +1,43 @@
+//! Watches the nodes' configuration file, which may also appear or go while they run.
+
+use std::path::PathBuf;
+
+/// A file and its content.
+type Version = Option<(PathBuf, Vec<u8>)>;
+
+pub(super) struct Settings {
+    /// The first of these that exists counts.
+    candidates: Vec<PathBuf>,
+    taken: Version,
+    seen: Version,
+}
+
+impl Settings {
+    pub(super) fn new(candidates: Vec<PathBuf>) -> Self {
+        let seen = read(&candidates);
+        Self {
+            candidates,
+            taken: seen.clone(),
+            seen,
+        }
+    }
+
+    pub(super) fn file(&self) -> Option<PathBuf> {
+        self.taken.as_ref().map(|(file, _)| file.clone())
+    }
+
+    /// Whether two checks in a row have found another version: an editor may write in several steps.
+    pub(super) fn has_changed(&mut self) -> bool {
+        let before = std::mem::replace(&mut self.seen, read(&self.candidates));
+        let has_changed = before == self.seen && before != self.taken;
+        if has_changed {
+            self.taken = before;
+        }
+        has_changed
+    }
+}
+
+fn read(candidates: &[PathBuf]) -> Version {
+    let file = candidates.iter().find(|file| file.is_file())?;
+    Some((file.clone(), std::fs::read(file).unwrap_or_default()))
+}
