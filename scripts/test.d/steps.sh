@@ -95,6 +95,9 @@ step_table() { counted scripts/checks/table --binary "$bin/rookery"; }
 # From `rookery new` to a match that is played, for each template.
 step_templates() { counted scripts/checks/templates --binary "$bin/rookery"; }
 
+# WebAssembly as wasm-bindgen, Emscripten and npm deliver it.
+step_toolchains() { counted scripts/checks/games toolchains --binary "$bin/rookery"; }
+
 step_packages() {
     local short=()
     ! short_without 'packages: the rehearsal of a release, and the first hour with npm' || short=(--short)

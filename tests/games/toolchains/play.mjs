@@ -1,0 +1,129 @@
+// What `scripts/checks/games toolchains` runs: each case in `cases` is played on a cluster through an undone call, a killed owner and a
+// replay, and must return what it returns in Node.js.
+
+import assert from "node:assert/strict";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { parseArgs } from "node:util";
+import { WebSocket } from "ws";
+import { Cluster, eventually } from "../cluster.mjs";
+import { cache, here, run } from "./tools.mjs";
+
+/**
+ * A file in `cases` exports a list of these by default.
+ * @typedef {object} Case
+ * @property {string} name
+ * @property {(dir: string) => void} prepare Installs or builds the WebAssembly in the project's directory.
+ * @property {string} library A module that exports `begin(check)`, which returns `step(number)`. A step changes the package's memory, calls
+ *   `check`, from a callback if it has one, and returns JSON.
+ * @property {Record<string, string>} [settings] Variables for the nodes.
+ */
+
+const STEPS = 24;
+
+const { values: options } = parseArgs({
+  options: { binary: { type: "string", default: "target/release/rookery" }, only: { type: "string", default: "" } },
+});
+const binary = resolve(options.binary);
+const client = readFileSync(join(here, "../../../node/assets/client.js"), "base64");
+const { Rookery } = await import(`data:text/javascript;base64,${client}`);
+
+/**
+ * Writes the project, and returns the values of Node.js.
+ * @param {Case} one
+ * @param {string} dir
+ */
+function project({ name, prepare, library }, dir) {
+  writeFileSync(join(dir, "package.json"), "{}");
+  prepare(dir);
+  writeFileSync(join(dir, "library.mjs"), library);
+  cpSync(join(here, "game.mjs"), join(dir, "game.mjs"));
+  const imports = 'import { played } from "./game.mjs"; import { begin } from "./library.mjs";';
+  writeFileSync(join(dir, "match.js"), `${imports}\nexport default played("${name}", begin);\n`);
+  run(dir, process.execPath, "--experimental-wasm-modules", join(here, "in-node.mjs"), String(STEPS));
+  return JSON.parse(readFileSync(join(dir, "expected.json"), "utf8"));
+}
+
+/**
+ * The nodes share this user's machine code, as those of `rookery dev` do, so that a package is not compiled four times.
+ * @param {Case} one
+ * @param {string} dir
+ */
+function startCluster(one, dir) {
+  return Cluster.start(binary, dir, (node) => {
+    for (const folder of [join(cache, "engines"), join(dir, node)]) mkdirSync(folder, { recursive: true, mode: 0o700 });
+    symlinkSync(join(cache, "engines"), join(dir, node, "engines"));
+    return { ROOKERY_MATCHES__RECORD: "all", ...one.settings };
+  });
+}
+
+/**
+ * Returns the match's result.
+ * @param {Cluster} cluster
+ * @param {string} name
+ * @param {string} dir
+ */
+async function play({ nodes }, name, dir) {
+  const [gateway, owner] = nodes;
+  const ops = ["--ops", `http://${gateway.ops}`];
+  run(dir, binary, "module", "publish", "match.js", ...ops);
+  for (const node of nodes) {
+    await eventually(`${node.name} has compiled ${name}`, async () => /^rookery_modules_waiting 0$/m.test(await node.ask("/metrics")));
+  }
+  const player = new Rookery(`http://${gateway.client}`, { WebSocket });
+  await player.guest();
+  const match = await player.join(await player.create(name));
+  const [path, over] = [`/v1/matches/${match.id}`, new Promise((end) => match.on("over", (_why, result) => end(result)))];
+  await eventually(`the match runs on ${owner.name} with a backup`, async () => {
+    const now = await gateway.ask(path);
+    if (now.owner !== owner.name) await gateway.ask(`${path}/move`, { to: owner.name });
+    return now.owner === owner.name && now.backup;
+  });
+  const playThird = async () => {
+    for (let step = 0; step < STEPS / 3; step++) await match.send("step");
+  };
+
+  await playThird();
+  await assert.rejects(match.send("fail"), { code: "match.input_failed" });
+  const log = () => readFileSync(join(dir, `${owner.name}.log`), "utf8");
+  await eventually("the exception is logged with its line", () => /this step is to be undone[\s\S]{0,60}game\.mjs:15:/.test(log()));
+  await playThird();
+  await owner.stop("SIGKILL");
+  await eventually("the match is taken over", async () => ((await gateway.ask(path)).owner ?? owner.name) !== owner.name);
+  await playThird();
+  await match.send("end");
+  const result = await over;
+  player.close();
+
+  await eventually("the end is written", async () => (await gateway.ask(`/v1/records?module=${name}`)).records.length > 0);
+  run(dir, binary, "match", "export", match.id, "--out", "match.recording", ...ops);
+  // It fails if the replay differs from the recording.
+  run(dir, binary, "match", "replay", "match.recording");
+  return result;
+}
+
+const files = await Promise.all(readdirSync(join(here, "cases")).map((file) => import(`./cases/${file}`)));
+/** @type {Case[]} */
+const cases = files.flatMap((file) => file.default).filter(({ name }) => options.only.split(",").some((start) => name.startsWith(start)));
+assert(cases.length > 0, `no case begins with ${options.only}`);
+let failed = 0;
+for (const one of cases) {
+  const dir = mkdtempSync(join(tmpdir(), `rookery-${one.name}-`));
+  let cluster;
+  try {
+    const expected = project(one, dir);
+    cluster = await startCluster(one, dir);
+    assert.deepEqual(await play(cluster, one.name, dir), expected);
+    await cluster.stop("SIGKILL");
+    rmSync(dir, { recursive: true });
+    console.log(`ok    ${one.name}`);
+  } catch (error) {
+    failed += 1;
+    console.log(`FAIL  ${one.name}: ${error.stack}\nThe project and the nodes' logs are in ${dir}`);
+    await cluster?.stop("SIGKILL");
+  }
+}
+console.log(`${cases.length - failed} passed, ${failed} failed`);
+// Clients that are left would try to reconnect for ever.
+process.exit(failed > 0 ? 1 : 0);
