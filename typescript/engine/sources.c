@@ -46,9 +46,12 @@ const char *sources_open(const uint32_t *bundle) {
 
 static bool is_file(const source *one) { return !strncmp(base + one->name_at, "rookery:file/", 13); }
 
+/* Data stays when files are wiped, since a match may `import()` it. */
+static bool is_data(const source *one) { return !strncmp(base + one->name_at, "rookery:data/", 13); }
+
 rookery_bytes sources_file(const char *name) {
     const source *found = find(name);
-    return found && is_file(found) ? rookery_bytes_of(base + found->code_at, found->code_len) : (rookery_bytes){0};
+    return found && (is_file(found) || is_data(found)) ? rookery_bytes_of(base + found->code_at, found->code_len) : (rookery_bytes){0};
 }
 
 void sources_wipe_files(void) {
