@@ -12,6 +12,9 @@
 
 #define ROOKERY_MAKES_READ_ONLY(flags) (((flags) & (JS_PROP_HAS_WRITABLE | JS_PROP_WRITABLE)) == JS_PROP_HAS_WRITABLE)
 
+#define ROOKERY_FORGET_STACK(ctx, error) \
+    if (JS_IsError(error)) set_value(ctx, &JS_VALUE_GET_OBJ(error)->u.object_data, JS_UNDEFINED);
+
 /* `js_dtoa` takes ever fewer digits, rounded to nearest, as long as they read back as the number. Below a power of two floats lie twice as
  * close as above it. So the nearest digits may stand for the float below, while the next higher ones still stand for this one. */
 #define ROOKERY_READS_BACK(digits) \

@@ -146,7 +146,7 @@ fn script(
     let allocator = Allocator::default();
     let options = ParseOptions {
         allow_return_outside_function: true,
-        // The engine names no line for a fault in one.
+        // This message is more exact than the engine's.
         parse_regular_expression: !is_installed(name),
         ..ParseOptions::default()
     };

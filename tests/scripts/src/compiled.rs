@@ -1,26 +1,15 @@
 //! A script does the same compiled and interpreted. The other tests of scripts run compiled.
 
+mod flow;
 mod programs;
+mod random;
+mod values;
 
-use rookery_features::scaled;
 use rookery_runtime::wasm::Module;
 
 use super::{BUDGET, ENGINE, class, engine, module, project, started};
 
-const PRELUDE: &str = include_str!("compiled/prelude.js");
-
-/// More of them: `ROOKERY_PROGRAMS=5000`.
-const PROGRAMS: u64 = 80;
-const PROGRAMS_IN_A_MODULE: u64 = 40;
-
-const SHARED: &str = "let outer = 3;
-const FIXED = 1.25, root = Math.sqrt;
-function twice(a, b) { a += b; return a; }
-function dot(a, b) { return a.x * b.x + a.y * b.y + outer; }
-function mix(into, from, by) { into.x = from.y * by; into.y = twice(into.x, from.x); return into; }
-";
-
-fn interpreted(text: &str) -> Module {
+pub(super) fn interpreted(text: &str) -> Module {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("match.ts"), text).unwrap();
     let bundle = project(dir.path()).match_logic("match.ts").unwrap();
@@ -31,52 +20,6 @@ fn interpreted(text: &str) -> Module {
 /// What a new match answers.
 fn answer(module: &Module, input: &str) -> String {
     started(module, 1).run(input)
-}
-
-#[test]
-fn random_programs_do_the_same_compiled_and_interpreted() {
-    let count = std::env::var("ROOKERY_PROGRAMS").map_or(scaled(20, PROGRAMS), |count| count.parse().unwrap());
-    let (mut observations, mut cut_off) = (0, 0);
-    for first in (0..count).step_by(PROGRAMS_IN_A_MODULE as usize) {
-        let seeds = first..count.min(first + PROGRAMS_IN_A_MODULE);
-        let names: Vec<String> = seeds.clone().map(|seed| format!("p{seed}")).collect();
-        let all: Vec<String> = names
-            .iter()
-            .zip(seeds)
-            .map(|(name, seed)| programs::program(name, seed))
-            .collect();
-        let members = format!(
-            "message(ctx, from, name) {{ ctx.send(from, play({{ {} }}[name])); }}",
-            names.join(", ")
-        );
-        let text = format!("{PRELUDE}{SHARED}{}{}", all.concat(), class(&members));
-        let modules = [interpreted(&text), module(&text)];
-        for (name, program) in names.iter().zip(&all) {
-            let [expected, got] = modules.each_ref().map(|module| answer(module, name));
-            // Texts and big numbers can grow beyond a match's budgets.
-            let Ok(expected) = serde_json::from_str::<Vec<String>>(&expected) else {
-                cut_off += 1;
-                continue;
-            };
-            let got: Vec<String> = serde_json::from_str(&got).unwrap_or_else(|_| panic!("{got}\n{program}"));
-            let same = expected
-                .iter()
-                .zip(&got)
-                .take_while(|(one, other)| one == other)
-                .count();
-            assert_eq!(
-                got.get(same),
-                expected.get(same),
-                "after {:?}\n{program}",
-                &got[same.saturating_sub(5)..same]
-            );
-            observations += expected.len() as u64;
-        }
-    }
-    assert!(
-        observations > 100 * count && cut_off <= count / 20,
-        "{observations} {cut_off}"
-    );
 }
 
 /// Each is the body of a function, with what it returns. Random programs seldom come to these.

@@ -7,6 +7,7 @@ mod compiled;
 mod hostile;
 mod inputs;
 mod insight;
+mod language;
 mod packages;
 mod stage;
 mod synced;

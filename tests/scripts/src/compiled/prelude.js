@@ -1,8 +1,13 @@
 // What the random programs of programs.rs play with. All that they can observe goes to `said`.
+// The part of a line after a tab is particular to the engine, and is not compared with Node.js.
 
 const said = [];
 const made = [];
 const kept = [];
+const held = [];
+
+// The build prints the text of a function anew.
+Function.prototype.toString = () => "function";
 
 const isObject = (value) => (typeof value === "object" && value !== null) || typeof value === "function";
 const names = new WeakMap();
@@ -17,8 +22,17 @@ function say(value) {
   return value;
 }
 
+/** V8 converts the key of `object[key] += 1` twice and the standard once, so a proxy's conversions are not compared with Node.js. */
+function sayKey(key) {
+  said.push([Symbol.toPrimitive, Symbol.toStringTag, "toString"].includes(key) ? `\t${show(key)}` : show(key));
+  return key;
+}
+
+/** A key that says when it is converted. */
+export const loud = (key) => ({ toString: () => say(key) });
+
 function caught(error) {
-  said.push(error instanceof Error ? `${error.message} ${error.stack.split("\n").slice(0, 3)}` : show(error));
+  said.push(error instanceof Error ? `${error.name}\t${error.message} ${error.stack.split("\n").slice(0, 3)}` : show(error));
 }
 
 /** An object is freed with its last reference, so a count that is wrong in either direction shows in `made`. */
@@ -96,7 +110,7 @@ const makers = [
   () => Object.preventExtensions({ x: 1 }),
   () => Object.create(null),
   () => ({ x: 9, valueOf: () => say(4) }),
-  () => new Proxy({ x: 6 }, { get: (target, key) => target[say(key)] }),
+  () => new Proxy({ x: 6 }, { get: (target, key) => target[sayKey(key)] }),
   () => ({
     [Symbol.iterator]: () => ({
       left: 2,
@@ -159,10 +173,89 @@ const upsets = [
 
 export const upset = (kind, object) => upsets[kind % upsets.length](object);
 
+let chance = 1;
+let serial = 0;
+
+/** A whole number below `sides`, from a fixed sequence. */
+function roll(sides) {
+  chance = (chance * 75) % 65537;
+  return chance % sides;
+}
+
+export const flip = () => roll(2) === 0;
+export const fresh = () => ++serial * 100;
+
+export function risk() {
+  if (roll(3) === 0) throw fresh();
+}
+
+/** Keeps a closure for `recall`. */
+export const hold = (closure) => held.push(closure);
+
+export function recall(count) {
+  for (const closure of held.slice(-count)) {
+    try {
+      say(closure());
+    } catch (error) {
+      caught(error);
+    }
+  }
+}
+
+/** An iterator that may fail, also while it is closed. */
+export function brittle() {
+  let left = 3;
+  return {
+    [Symbol.iterator]() {
+      return this;
+    },
+    next() {
+      if (left === 1) risk();
+      return { done: left-- < 1, value: fresh() };
+    },
+    return() {
+      say("closed");
+      recall(1);
+      risk();
+      return {};
+    },
+  };
+}
+
+/** `brittle` as an asynchronous iterator. */
+export function slow() {
+  const inner = brittle();
+  const later = (act) => () => Promise.resolve().then().then(act);
+  return { [Symbol.asyncIterator]: () => ({ next: later(inner.next), return: later(inner.return) }) };
+}
+
+const RESUMPTIONS = 12;
+const resume = (generator) => generator[["return", "throw"][roll(10)] ?? "next"](fresh());
+
+function isLast({ value, done }) {
+  say(value);
+  recall(1);
+  return done;
+}
+
+export function drain(generator) {
+  for (let count = 0; count < RESUMPTIONS; count++) if (isLast(resume(generator))) return;
+}
+
+export async function drainAsync(generator) {
+  for (let count = 0; count < RESUMPTIONS; count++) if (isLast(await resume(generator))) return;
+}
+
+/** Runs beside an asynchronous program, which shows how many jobs its first steps take. */
+async function tick() {
+  for (let count = 0; count < 8; count++) said.push(await "tick");
+}
+
 const ODD = [0, -0, 2147483647, -2147483648, 2 ** 31, 2 ** 53, 1e21, NaN, Infinity, "3", "x", "", null, undefined, true, 5n, 2n ** 70n];
 
 /** Calls a program with numbers, so that caches are warm, and then with more and more of the unusual. */
-export function play(program) {
+export async function play(program) {
+  const kind = program.constructor.name;
   base = { m: () => 1, y: 1 };
   middle = Object.create(base);
   globalThis.shared = 1;
@@ -171,13 +264,19 @@ export function play(program) {
     const value = (place) => (round > 7 && (round + place) % 3 === 0 ? ODD[(round * 5 + place * 7) % ODD.length] : (round - 3) * place);
     const objects = [0, 1].map((place) => make(round < 4 ? place : round * 2 + place));
     kept.push(objects[0]);
+    if (kind.startsWith("Async") && round % 4 === 0) tick();
     try {
-      say(program.call(objects[1], objects[0], objects[1], value(1), ...(round % 5 ? [value(1.5), value(2)] : [])));
+      const result = program.call(objects[1], objects[0], objects[1], value(1), ...(round % 5 ? [value(1.5), value(2)] : []));
+      if (kind === "GeneratorFunction") drain(result);
+      else if (kind === "AsyncGeneratorFunction") await drainAsync(result);
+      else say(kind === "AsyncFunction" ? await result : result);
     } catch (error) {
       caught(error);
     }
+    recall(20);
+    held.length = 0;
   }
   for (const object of kept) for (const key of Object.getOwnPropertyNames(object)) say(Object.getOwnPropertyDescriptor(object, key).value);
-  said.push(made.map((reference) => Number(reference.deref() !== undefined)).join(""));
-  return said;
+  said.push(`\t${made.map((reference) => Number(reference.deref() !== undefined)).join("")}`);
+  return said.join("\n");
 }

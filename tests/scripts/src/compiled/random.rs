@@ -1,0 +1,131 @@
+//! Random programs do the same compiled, interpreted and on Node.js. `ROOKERY_PROGRAMS` sets their number, or their seeds as `FIRST..END`.
+
+use std::io::Write;
+use std::ops::Range;
+use std::process::{Command, Stdio};
+
+use rookery_features::scaled;
+use serde_json::json;
+
+use super::{answer, class, interpreted, module, programs};
+
+const PRELUDE: &str = include_str!("prelude.js");
+
+const SHARED: &str = "let outer = 3;
+const FIXED = 1.25, root = Math.sqrt;
+function twice(a, b) { a += b; return a; }
+function dot(a, b) { return a.x * b.x + a.y * b.y + outer; }
+function mix(into, from, by) { into.x = from.y * by; into.y = twice(into.x, from.x); return into; }
+";
+
+/// How many programs share a module. Their bytecode stays well below the total that is compiled.
+const LONG_IN_A_MODULE: usize = 40;
+const SHORT_IN_A_MODULE: usize = 250;
+
+/// A program, and the lines that it said.
+struct Played {
+    text: String,
+    interpreted: String,
+    compiled: String,
+}
+
+#[test]
+fn long_random_programs_do_the_same_compiled_and_interpreted() {
+    check(programs::long, scaled(20, 80), LONG_IN_A_MODULE, |played| {
+        played.iter().filter_map(Played::unlike_compiled).collect()
+    });
+}
+
+#[test]
+#[ignore = "needs node"]
+fn short_random_programs_do_the_same_compiled_interpreted_and_on_node() {
+    check(programs::short, scaled(200, 2_000), SHORT_IN_A_MODULE, |played| {
+        let pairs = played.iter().zip(on_node(played));
+        let faults = pairs.filter_map(|(one, said)| one.unlike_compiled().or_else(|| one.unlike_node(&said)));
+        faults.collect()
+    });
+}
+
+fn check(write: fn(u64) -> String, count: u64, in_a_module: usize, faults_of: fn(&[Played]) -> Vec<String>) {
+    let texts: Vec<String> = seeds(count)
+        .map(|seed| format!("/* seed {seed} */ {}", write(seed)))
+        .collect();
+    let (mut compared, mut wrong, mut observations) = (0, 0, 0);
+    for texts in texts.chunks(in_a_module) {
+        let played = play(texts);
+        for fault in faults_of(&played) {
+            println!("{fault}");
+            wrong += 1;
+        }
+        compared += played.len();
+        observations += played.iter().map(|one| one.interpreted.lines().count()).sum::<usize>();
+        println!("{wrong} of {compared} programs differ, in {observations} observations");
+    }
+    assert_eq!(wrong, 0);
+    assert!(observations > 100 * compared && texts.len() - compared <= texts.len() / 20);
+}
+
+fn seeds(count: u64) -> Range<u64> {
+    let asked = std::env::var("ROOKERY_PROGRAMS").unwrap_or(count.to_string());
+    let (first, end) = asked.split_once("..").unwrap_or(("0", &asked));
+    first.parse().unwrap()..end.parse().unwrap()
+}
+
+/// Plays each program in a new match. Leaves out those whose texts, arrays or big numbers outgrow a match's budgets.
+fn play(texts: &[String]) -> Vec<Played> {
+    let game = class("async message(ctx, from, index) { ctx.send(from, await play(programs[index])); }");
+    let script = format!("{PRELUDE}{SHARED}const programs = [{}]; {game}", texts.join(","));
+    let modules = [interpreted(&script), module(&script)];
+    let played = texts.iter().enumerate().filter_map(|(index, text)| {
+        let said = |module| {
+            let answer = answer(module, &index.to_string());
+            serde_json::from_str::<String>(&answer).map_err(|_| answer)
+        };
+        let cut_off = |why: &String| println!("cut off: {why}\n{text}");
+        Some(Played {
+            interpreted: said(&modules[0]).inspect_err(cut_off).ok()?,
+            compiled: said(&modules[1]).unwrap_or_else(|why| why),
+            text: text.clone(),
+        })
+    });
+    played.collect()
+}
+
+fn on_node(played: &[Played]) -> Vec<String> {
+    let programs: Vec<&String> = played.iter().map(|one| &one.text).collect();
+    let input = json!({ "prelude": format!("{PRELUDE}{SHARED}"), "programs": programs }).to_string();
+    let mut node = Command::new("node")
+        .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/src/compiled/in-node.mjs"))
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("Node.js is installed");
+    node.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+    let said: Vec<String> = serde_json::from_slice(&node.wait_with_output().unwrap().stdout).unwrap();
+    assert_eq!(said.len(), played.len());
+    said
+}
+
+impl Played {
+    fn unlike_compiled(&self) -> Option<String> {
+        self.difference("compiled", &self.compiled, |line| line)
+    }
+
+    fn unlike_node(&self, said: &str) -> Option<String> {
+        self.difference("on Node.js", said, |line| line.split('\t').next().unwrap())
+    }
+
+    /// Describes the first line whose compared `part` is not the interpreter's.
+    fn difference(&self, how: &str, said: &str, part: fn(&str) -> &str) -> Option<String> {
+        let [ours, theirs] = [&self.interpreted, said].map(|said| {
+            let parts = said.lines().map(part).filter(|part| !part.is_empty());
+            parts.collect::<Vec<_>>()
+        });
+        let at = (0..=ours.len()).find(|at| ours.get(*at) != theirs.get(*at))?;
+        let (before, ours, theirs) = (&ours[at.saturating_sub(5)..at], ours.get(at), theirs.get(at));
+        Some(format!(
+            "after {before:?}: {ours:?} interpreted, {theirs:?} {how}\n{}",
+            self.text
+        ))
+    }
+}
