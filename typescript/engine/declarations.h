@@ -84,3 +84,8 @@ void rookery_large_number(const char *text, size_t len, JSValueConst reviver);
 #define ROOKERY_NUMBER(parser, value, record) \
     if (unlikely(fabs(JS_VALUE_GET_FLOAT64(value)) >= 0x1p53)) \
         rookery_large_number((const char *)(parser)->token.ptr, (parser)->buf_ptr - (parser)->token.ptr, (record) ? rookery_reviver : JS_UNDEFINED);
+
+/* callbacks.h: an exception reaches a frame, leaves it, or becomes a rejection. */
+static void callbacks_reaches(JSContext *ctx, JSStackFrame *frame);
+static void callbacks_leaves(JSContext *ctx, JSStackFrame *frame);
+static void callbacks_reported(JSContext *ctx, JSValueConst thrown);

@@ -22,6 +22,11 @@ _Noreturn void exports_fail(const char *explain, JSValue thrown);
 JSValue webassembly_object(void);
 void webassembly_wipe(void);
 
+/* callbacks.h: calls an import of WebAssembly, notes that its exception goes on through the package, and throws what a package has swallowed. */
+JSValue callbacks_call(JSContext *ctx, JSValueConst function, int argc, JSValueConst *argv);
+void callbacks_unwinds(JSContext *ctx);
+JSCFunction callbacks_throw_pending;
+
 /* frames.h: lines for the node, which say where the frames are and what a frame's place is. They hold until the next one. */
 const char *frames_chain(JSContext *ctx);
 const char *frames_place(JSContext *ctx, uint32_t place);

@@ -54,6 +54,8 @@ static rookery_bytes take_bytes(JSValue value) {
 }
 
 _Noreturn void exports_fail(const char *explain, JSValue error) {
+    /* An exception that a package has swallowed came first, and is the likely cause. */
+    if (JS_IsException(callbacks_throw_pending(js, JS_UNDEFINED, 0, NULL))) error = JS_GetException(js);
     JSValue words = JS_Call(js, JS_GetPropertyStr(js, engine, explain), JS_UNDEFINED, 1, &error);
     /* Without memory, or before the SDK has run. */
     if (!JS_IsString(words)) words = JS_ToString(js, error);
@@ -116,12 +118,12 @@ static void track(JSContext *ctx, JSValueConst promise, JSValueConst reason, boo
     }
 }
 
-/* Runs all jobs. Throws the reason of a rejection that nobody has handled by then. */
+/* Runs all jobs. Throws what a package has swallowed, or the reason of a rejection that nobody has handled by then. */
 static JSValue settle(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) {
     JSContext *ran_in;
     int ran;
     while ((ran = JS_ExecutePendingJob(JS_GetRuntime(ctx), &ran_in)) > 0) {}
-    if (ran < 0) return JS_EXCEPTION;
+    if (ran < 0 || JS_IsException(callbacks_throw_pending(ctx, self, 0, NULL))) return JS_EXCEPTION;
     if (!rejected_len) return JS_UNDEFINED;
     JSValue reason = JS_PromiseResult(ctx, rejected[0]);
     while (rejected_len) JS_FreeValue(ctx, rejected[--rejected_len]);

@@ -39,6 +39,9 @@ void rookery_original_place(const char *module, int *line, int *column);
 /* The JavaScript of a module, or null. */
 const char *rookery_code(const char *module);
 
+/* Whether the author has written a module: it is neither of the SDK, nor of a package, nor generated glue. */
+_Bool rookery_is_authors(const char *module);
+
 /* The imports of state.wit. A script without a schema never calls them, and its component has traps in their place. */
 #define ROOKERY_STATE(name) __attribute__((import_module("rookery:state/tables@1.0.0"), import_name(name)))
 ROOKERY_STATE("put") void rookery_state_put(unsigned table, const void *rows, unsigned len);

@@ -64,6 +64,12 @@ const char *rookery_code(const char *module) {
     return found ? base + found->code_at : NULL;
 }
 
+/* typescript/src/glue.rs marks the glue. */
+bool rookery_is_authors(const char *module) {
+    const char *code = strncmp(module, "rookery:", 8) && !strstr(module, "node_modules/") ? rookery_code(module) : NULL;
+    return code && strncmp(code, "/*glue*/", 8);
+}
+
 void rookery_original_place(const char *module, int *line, int *column) {
     const source *found = find(module);
     if (!found || !found->places_len || *line < 1) return;

@@ -16,9 +16,11 @@ typedef struct { const char *letters; uint8_t params, results; } signature;
 
 typedef void dispatcher(uint32_t entry, slot *slots);
 
-/* A package knows the address of `slots`. */
+/* A package knows the address of `slots`. One that `unwinds` reads `has_thrown` behind them (packages/src/unwinding.rs). */
 typedef struct {
     slot slots[SLOTS_MAX];
+    int32_t has_thrown;
+    bool unwinds;
     struct { JSValue function; signature of; } *imports;
     bool has_memory;
 } instance;
@@ -146,11 +148,32 @@ static signature signature_of(JSValueConst text) {
     return (signature){letters, params, strlen(letters) - params - 1};
 }
 
+/* The values of the handles in the running calls (packages/src/references.rs). Handle 0 is null, and handle 1 the first of these. */
+static JSValue *references;
+static uint32_t references_len, references_capacity;
+
+static __attribute__((noinline)) int32_t handle_of(JSValueConst value) {
+    if (JS_IsNull(value)) return 0;
+    if (references_len == references_capacity) {
+        references_capacity = 2 * references_capacity + 64;
+        references = rookery_realloc(references, references_capacity * sizeof(JSValue));
+    }
+    references[references_len++] = JS_DupValue(js, value);
+    return references_len;
+}
+
+/* Handles and numbers have one type, so a stray index in an indirect call can pass off any number as a handle. */
+static __attribute__((noinline)) JSValue referenced(uint32_t handle) {
+    if (handle > references_len) exports_fail("explainThrough", JS_NewRangeError(js, "a reference of WebAssembly is out of bounds"));
+    return handle ? JS_DupValue(js, references[handle - 1]) : JS_NULL;
+}
+
 /* False after it has thrown. */
 static inline bool to_slot(char letter, JSValueConst value, slot *to) {
     if (letter == 'l') return !JS_ToBigInt64(js, &to->l, value);
     bool is_int = JS_VALUE_GET_TAG(value) == JS_TAG_INT;
     if (letter == 'i') return is_int ? to->i = JS_VALUE_GET_INT(value), true : !JS_ToInt32(js, &to->i, value);
+    if (letter == 'r') return to->i = handle_of(value), true;
     double number;
     if (is_int) number = JS_VALUE_GET_INT(value);
     else if (JS_TAG_IS_FLOAT64(JS_VALUE_GET_TAG(value))) number = JS_VALUE_GET_FLOAT64(value);
@@ -162,24 +185,32 @@ static inline bool to_slot(char letter, JSValueConst value, slot *to) {
 
 static inline JSValue of_slot(char letter, slot from) {
     if (letter == 'i') return JS_NewInt32(js, from.i);
+    if (letter == 'r') return referenced(from.i);
     return letter == 'l' ? JS_NewBigInt64(js, from.l) : JS_NewNumber(js, letter == 'f' ? from.f : from.d);
 }
 
 /* ---- Calls of a package ---- */
 
-/* QuickJS fills `argv` up to the function's length with undefined. */
-static JSValue call(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv, int which) {
-    callable it = callables[which];
+static inline JSValue dispatch(JSContext *ctx, callable it, JSValueConst *argv) {
     slot slots[SLOTS_MAX];
     for (int i = 0; i < it.of.params; i++)
         if (!to_slot(it.of.letters[i], argv[i], &slots[i])) return JS_EXCEPTION;
     calls += instances[it.instance]->has_memory;
     dispatchers[it.instance](it.entry, slots);
+    if (instances[it.instance]->has_thrown) return instances[it.instance]->has_thrown = false, JS_EXCEPTION;
     const char *results = it.of.letters + it.of.params + 1;
     if (it.of.results < 2) return it.of.results ? of_slot(*results, slots[0]) : JS_UNDEFINED;
     JSValue all = JS_NewArray(ctx);
     for (int i = 0; i < it.of.results && !JS_IsException(all); i++) JS_SetPropertyUint32(ctx, all, i, of_slot(results[i], slots[i]));
     return all;
+}
+
+/* QuickJS fills `argv` up to the function's length with undefined. */
+static JSValue call(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv, int which) {
+    uint32_t outer = references_len;
+    JSValue result = dispatch(ctx, callables[which], argv);
+    while (references_len > outer) JS_FreeValue(ctx, references[--references_len]);
+    return result;
 }
 
 /* The function for an instance's entry, with its signature. */
@@ -205,29 +236,30 @@ static JSValue count_calls(JSContext *ctx, JSValueConst self, int argc, JSValueC
 
 /* ---- Calls of JavaScript ---- */
 
-/* Takes whether it has a memory, and then the functions that it imports and their signatures, in turn. Returns its number and its element
- * of the table, or undefined if there are too many. */
+/* Takes whether it has a memory, whether it unwinds, and then the functions that it imports and their signatures, in turn. Returns its
+ * number and its element of the table, or undefined if there are too many. */
 static JSValue add_instance(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) {
     if (instances_len == INSTANCES_MAX) return JS_UNDEFINED;
     instance *it = instances[instances_len] = rookery_malloc(sizeof(instance));
     *it = (instance){.imports = rookery_malloc(argc / 2 * sizeof(*it->imports)), .has_memory = JS_ToBool(ctx, argv[0])};
-    for (int i = 0; i < (argc - 1) / 2; i++) {
-        it->imports[i].function = JS_DupValue(ctx, argv[1 + 2 * i]);
-        it->imports[i].of = signature_of(argv[2 + 2 * i]);
+    it->unwinds = JS_ToBool(ctx, argv[1]);
+    for (int i = 0; i < (argc - 2) / 2; i++) {
+        it->imports[i].function = JS_DupValue(ctx, argv[2 + 2 * i]);
+        it->imports[i].of = signature_of(argv[3 + 2 * i]);
     }
     JSValue both[] = {JS_NewUint32(ctx, instances_len), JS_NewUint32(ctx, (uint32_t)dispatchers[instances_len])};
     instances_len++;
     return JS_NewArrayFrom(ctx, 2, both);
 }
 
-/* The frames of a package cannot be unwound, so what is thrown here ends the call of the match. */
+/* Unless the package unwinds, what is thrown here ends the call of the match. */
 EXPORT("package_import") void package_import(instance *it, uint32_t which) {
     signature of = it->imports[which].of;
     JSValue arguments[of.params + 1];
     for (int i = 0; i < of.params; i++) arguments[i] = of_slot(of.letters[i], it->slots[i]);
-    JSValue result = JS_Call(js, it->imports[which].function, JS_UNDEFINED, of.params, arguments);
+    JSValue result = callbacks_call(js, it->imports[which].function, of.params, arguments);
     for (int i = 0; i < of.params; i++)
-        if (of.letters[i] == 'l') JS_FreeValue(js, arguments[i]);
+        if (of.letters[i] == 'l' || of.letters[i] == 'r') JS_FreeValue(js, arguments[i]);
     /* A conversion may run JavaScript that uses the slots. */
     slot results[of.results + 1];
     bool is_well = !JS_IsException(result);
@@ -236,9 +268,10 @@ EXPORT("package_import") void package_import(instance *it, uint32_t which) {
         is_well = !JS_IsException(one) && to_slot(of.letters[of.params + 1 + i], one, &results[i]);
         JS_FreeValue(js, one);
     }
-    if (!is_well) exports_fail("explainThrough", JS_GetException(js));
+    if (!is_well && !it->unwinds) exports_fail("explainThrough", JS_GetException(js));
     JS_FreeValue(js, result);
-    for (int i = 0; i < of.results; i++) it->slots[i] = results[i];
+    if (!is_well) callbacks_unwinds(js), it->has_thrown = true;
+    for (int i = 0; is_well && i < of.results; i++) it->slots[i] = results[i];
 }
 
 /* After a package has trapped in the build, the frames of JavaScript are still there. */
@@ -247,8 +280,9 @@ EXPORT("preinit_trapped") void preinit_trapped(void) { exports_fail("explainTrap
 JSValue webassembly_object(void) {
     static const JSCFunctionListEntry functions[] = {
         JS_CFUNC_DEF("ask", 2, ask),           JS_CFUNC_DEF("file", 2, file),         JS_CFUNC_DEF("moveWindow", 3, move_window),
-        JS_CFUNC_DEF("buffer", 2, buffer),     JS_CFUNC_DEF("detach", 1, detach),     JS_CFUNC_DEF("addInstance", 1, add_instance),
+        JS_CFUNC_DEF("buffer", 2, buffer),     JS_CFUNC_DEF("detach", 1, detach),     JS_CFUNC_DEF("addInstance", 2, add_instance),
         JS_CFUNC_DEF("function", 3, function), JS_CFUNC_DEF("place", 3, place),       JS_CFUNC_DEF("calls", 0, count_calls),
+        JS_CFUNC_DEF("throwSwallowed", 0, callbacks_throw_pending),
     };
     JSValue all = JS_NewObject(js);
     JS_SetPropertyFunctionList(js, all, functions, sizeof(functions) / sizeof(functions[0]));

@@ -2,6 +2,7 @@
 
 import { engine, type Host, LEVELS } from "./host.ts";
 import type { Runner } from "./runner.ts";
+import { unswallowed } from "./wasm-errors.ts";
 
 const CPU_MS = 250;
 const STATE_CPU_MS = 2_000;
@@ -36,7 +37,7 @@ export class Budgets {
     return intercepted(runner, (name, call) => {
       this.#used = { calls: 0, bytes: 0, lines: 0, hostMs: 0 };
       const beganMs = cpuMs();
-      const result = call();
+      const result = unswallowed(call);
       engine.settle();
       if (name !== "save") {
         runner.backend?.settled();

@@ -56,11 +56,13 @@ interface Wasm {
   moveWindow(base: number, size: number, capacity: number): number;
   buffer(base: number, size: number): ArrayBuffer;
   detach(buffer: ArrayBuffer | undefined): void;
-  addInstance(hasMemory: boolean, ...functionsAndSignatures: unknown[]): [instance: number, element: number] | undefined;
+  addInstance(hasMemory: boolean, unwinds: boolean, ...functionsAndSignatures: unknown[]): [instance: number, element: number] | undefined;
   function(instance: number, entry: number, signature: string): (...values: unknown[]) => unknown;
   place(instance: number, base: number, size: number): void;
   /** How often instances with a memory have been called. */
   calls(): number;
+  /** Throws the exception of a callback that a package has swallowed, if there is one (engine/callbacks.h). */
+  throwSwallowed(): void;
 }
 
 /** See engine/exports.c. */

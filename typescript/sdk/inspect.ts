@@ -10,7 +10,10 @@ export function inspect(value: unknown, within: object[] = []): string {
   if (typeof value === "bigint") return `${value}n`;
   if (typeof value === "function") return `[function ${value.name}]`;
   if (typeof value !== "object" || value === null || value instanceof RegExp) return String(value);
-  if (value instanceof Error) return withStack(value);
+  if (value instanceof Error) {
+    const hasCause = value.cause !== undefined && within.length < DEPTH_MAX && !within.includes(value);
+    return withStack(value) + (hasCause ? `\n  caused by ${inspect(value.cause, [...within, value])}` : "");
+  }
   if (value instanceof Date) return value.toJSON() ?? "Invalid Date";
   if (within.includes(value)) return "[circular]";
   if (within.length >= DEPTH_MAX) return "…";

@@ -2,6 +2,7 @@
 
 import { engine, LEVELS } from "./host.ts";
 import { inspect } from "./inspect.ts";
+import { unswallowed } from "./wasm-errors.ts";
 
 export { type JoinOptions, type MessageOptions, MockHost, type MockOptions } from "./mock.ts";
 export { type CallOptions, MockBackend, type MockBackendOptions } from "./mock-backend.ts";
@@ -50,7 +51,7 @@ export function runTests(): void {
   for (const [name, body] of tests) {
     try {
       let isDone = false;
-      Promise.resolve(body()).then(() => {
+      Promise.resolve(unswallowed(body)).then(() => {
         isDone = true;
       });
       engine.settle();

@@ -1,19 +1,16 @@
 // `WebAssembly.Module` and `WebAssembly.Instance`. The build reads and compiles a module (runtime/src/wasm/preinit/packages.rs).
 
 import { engine } from "./host.ts";
+import { CompileError, LinkError } from "./wasm-errors.ts";
 import { mustBeOpen, owner, refusal } from "./wasm-loading.ts";
 import { Memory, windowOf } from "./wasm-memory.ts";
+import { type Callable, type Service, serve, Table, type TableType } from "./wasm-table.ts";
 
-export class CompileError extends Error {}
-export class LinkError extends Error {}
-export class RuntimeError extends Error {}
-for (const kind of [CompileError, LinkError, RuntimeError]) kind.prototype.name = kind.name;
-
-/** The numbers are entries of the module's dispatcher. */
+/** The numbers are entries of the module's dispatcher, but that of a table is its index. */
 type Export = { name: string } & (
   | { kind: "function"; entry: number }
   | { kind: "memory" }
-  | { kind: "table"; elements: (number | null)[] }
+  | { kind: "table"; table: number }
   | { kind: "global"; get: number; set: number | null }
 );
 
@@ -21,6 +18,9 @@ type Export = { name: string } & (
 interface Interface {
   imports: { module: string; name: string; signature: string | null }[];
   exports: Export[];
+  tables: TableType[];
+  services: Service[];
+  unwinds: boolean;
   memory: [initial: number, maximum: number | null] | null;
   start: number | null;
   entries: (string | null)[];
@@ -33,7 +33,6 @@ interface Read {
 }
 
 export type Imports = Record<string, Record<string, unknown> | undefined>;
-type Callable = (...values: unknown[]) => unknown;
 
 function ask<Answer>(question: object, bytes?: Uint8Array): Answer | { error: string } {
   return JSON.parse(engine.wasm.ask(JSON.stringify(question), bytes));
@@ -76,40 +75,12 @@ export class Module {
   }
 }
 
-/** Only modules make tables, and nothing changes one. */
-export class Table {
-  constructor(
-    private readonly elements: (number | null)[],
-    private readonly functionOf: (entry: number) => Callable,
-  ) {
-    if (!functionOf) throw new LinkError(refusal("makes a table outside of a module, as for dynamic linking"));
-  }
-
-  get length(): number {
-    return this.elements.length;
-  }
-
-  get(index: number): Callable | null {
-    const entry = this.elements[index];
-    if (entry === undefined) throw new RangeError(`the table has no element ${index}`);
-    return entry === null ? null : this.functionOf(entry);
-  }
-
-  set(): never {
-    throw new TypeError(refusal("changes a table, as Emscripten's `addFunction` does. An image of a match would not hold that"));
-  }
-
-  grow(): never {
-    this.set();
-  }
-}
-
 export class Global {
   constructor(
     private readonly read: Callable,
     private readonly write: Callable | undefined,
   ) {
-    if (typeof read !== "function") throw new LinkError(refusal("makes a global outside of a module, as for dynamic linking"));
+    if (typeof read !== "function") throw new LinkError(refusal("makes a global outside of a module. Link it statically"));
   }
 
   get value(): unknown {
@@ -123,6 +94,13 @@ export class Global {
 
   valueOf(): unknown {
     return this.read();
+  }
+}
+
+/** Glue makes its tags before it loads its module, whose refusal says the same. */
+export class Tag {
+  constructor() {
+    throw new LinkError(refusal("uses the exceptions of WebAssembly. Take a build without them: for Rust, with its default `panic=abort`"));
   }
 }
 
@@ -146,14 +124,14 @@ function link({ owner, interface: { imports, memory: pages } }: Read, given: Imp
     }
   }
   if (pages) memory ??= new Memory({ initial: pages[0], maximum: pages[1] ?? undefined });
-  return [memory ? [...functions, windowOf(memory).grow, "i:i"] : functions, memory];
+  return [[...functions, memory && windowOf(memory).grow, "i:i"], memory];
 }
 
 /** The function of each entry, made when it is first asked for. */
 function functionsOf(instance: number, signatures: Interface["entries"]): (entry: number) => Callable {
   const made: Callable[] = [];
   const uncallable = (): never => {
-    throw new TypeError("this function of WebAssembly has more than numbers in its signature");
+    throw new TypeError("this function of WebAssembly has more than numbers and `externref` in its signature");
   };
   return (entry) => {
     const signature = signatures[entry];
@@ -171,7 +149,9 @@ export class Instance {
     mustBeOpen();
     const read = readOf(module);
     const [functions, memory] = link(read, imports);
-    const added = engine.wasm.addInstance(memory !== undefined, ...functions);
+    const tables = read.interface.tables.map((type) => new Table(type, (entry) => functionOf(entry)));
+    for (const service of read.interface.services) functions.push(serve(service, tables), service.signature);
+    const added = engine.wasm.addInstance(memory !== undefined, read.interface.unwinds, ...functions);
     if (!added) throw new RangeError(refusal("is the seventeenth instance, and a script can have 16", read.owner));
     const [instance, element] = added;
     const window = { base: memory ? windowOf(memory).base() : 0, size: memory?.buffer.byteLength ?? 0 };
@@ -185,7 +165,7 @@ export class Instance {
     const functionOf = functionsOf(instance, entries);
     const itemOf = (one: Export): unknown => {
       if (one.kind === "function") return functionOf(one.entry);
-      if (one.kind === "table") return new Table(one.elements, functionOf);
+      if (one.kind === "table") return tables[one.table];
       return one.kind === "memory" ? memory : new Global(functionOf(one.get), one.set === null ? undefined : functionOf(one.set));
     };
     this.exports = Object.freeze(Object.setPrototypeOf(Object.fromEntries(exports.map((one) => [one.name, itemOf(one)])), null));

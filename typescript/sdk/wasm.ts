@@ -4,20 +4,11 @@ import { WASM_FILES } from "./facts.ts";
 import { engine } from "./host.ts";
 import { inspect } from "./inspect.ts";
 import { stackOf } from "./origins.ts";
-import {
-  CompileError,
-  Global,
-  hasInstances,
-  type Imports,
-  Instance,
-  LinkError,
-  Module,
-  RuntimeError,
-  Table,
-  validate,
-} from "./wasm-instance.ts";
+import { CompileError, LinkError, RuntimeError } from "./wasm-errors.ts";
+import { Global, hasInstances, type Imports, Instance, Module, Tag, validate } from "./wasm-instance.ts";
 import { actFor, closeLoading, embedded, fetch, owner, Response, URL } from "./wasm-loading.ts";
 import { Memory } from "./wasm-memory.ts";
+import { Table } from "./wasm-table.ts";
 
 type Instantiated = { module: Module; instance: Instance };
 
@@ -34,7 +25,7 @@ async function fetched<Result>(response: Response | Promise<Response>, use: (byt
 }
 
 const WebAssembly = {
-  ...{ Module, Instance, Memory, Table, Global, CompileError, LinkError, RuntimeError, validate },
+  ...{ Module, Instance, Memory, Table, Tag, Global, CompileError, LinkError, RuntimeError, validate },
   compile: async (source: unknown): Promise<Module> => new Module(source),
   compileStreaming: (response: Response): Promise<Module> => fetched(response, (bytes) => new Module(bytes)),
   instantiate: async (source: unknown, imports?: Imports): Promise<unknown> => instantiate(source, imports),

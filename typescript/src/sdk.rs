@@ -72,8 +72,10 @@ pub static SDK: &[(&str, &str)] = files!(
     "unpack.ts",
     "used-rows.ts",
     "walk.ts",
+    "wasm-errors.ts",
     "wasm-instance.ts",
     "wasm-loading.ts",
     "wasm-memory.ts",
+    "wasm-table.ts",
     "wasm.ts"
 );

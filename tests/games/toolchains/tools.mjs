@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const EMSCRIPTEN = "4.0.9";
+const BINARYEN = "121";
 const WASM_BINDGEN = "0.2.131";
 
 export const here = fileURLToPath(new URL(".", import.meta.url));
@@ -29,15 +30,25 @@ export function npmInstall(dir, ...packages) {
 }
 
 /**
- * Runs conda-forge's `emcc`.
+ * Installs a package of conda-forge, and returns its folder.
+ * @param {string} name
+ * @param {string} version
+ */
+function fromConda(name, version) {
+  const home = join(cache, `tools/${name}-${version}`);
+  if (!existsSync(join(home, "bin")))
+    run(here, "micromamba", "create", "-y", "-p", home, "--override-channels", "-c", "conda-forge", `${name}=${version}`);
+  return home;
+}
+
+/**
+ * Runs `emcc`. Its package brings Binaryen 117, which is too old for its `-O`.
  * @param {string} dir
  * @param {string[]} words
  */
 export function emcc(dir, ...words) {
-  const home = join(cache, `tools/emscripten-${EMSCRIPTEN}`);
-  if (!existsSync(join(home, "bin/emcc")))
-    run(dir, "micromamba", "create", "-y", "-p", home, "-c", "conda-forge", `emscripten=${EMSCRIPTEN}`);
-  run(dir, "micromamba", "run", "-p", home, "emcc", ...words);
+  const binaryen = `EM_BINARYEN_ROOT=${fromConda("binaryen", BINARYEN)}`;
+  run(dir, "micromamba", "run", "-p", fromConda("emscripten", EMSCRIPTEN), "env", binaryen, "emcc", ...words);
 }
 
 /**

@@ -4,10 +4,10 @@
 //! check is then a pure expression, which the node's compiler computes once for all accesses through the same pointer.
 
 use wasm_encoder::{BlockType, Encode, Function, InstructionSink, ValType};
-use wasmparser::{BinaryReader, FunctionBody, Operator};
+use wasmparser::BinaryReader;
 
-use crate::rewrite::{Added, moved};
-use crate::{SLACK_BYTES, Unfit};
+use crate::SLACK_BYTES;
+use crate::rewrite::Added;
 
 /// Beyond the end of any match's memory, and more than the slack before the end of the address space.
 const NOWHERE: i32 = -(1 << 16);
@@ -16,7 +16,7 @@ const NOWHERE: i32 = -(1 << 16);
 const VECTOR_BYTES: u32 = 16;
 
 /// The locals that each function gains: one for a pointer, and then one of each type for the value that is stored.
-const SPARE: [ValType; 6] = [
+pub(crate) const SPARE: [ValType; 6] = [
     ValType::I32,
     ValType::I32,
     ValType::I64,
@@ -54,74 +54,16 @@ fn access(instruction: &[u8]) -> wasmparser::Result<Option<Access>> {
     Ok(Some(Access { opcode_bytes, value }))
 }
 
-pub(crate) fn takes_references(body: &FunctionBody<'_>) -> bool {
-    let mut operators = body.get_operators_reader().into_iter().flatten().flatten();
-    operators.any(|operator| matches!(operator, Operator::RefFunc { .. }))
-}
-
-/// The body of a function with this many parameters.
-pub(crate) fn rewritten(body: &FunctionBody<'_>, params: u32, added: Added) -> Result<Function, Unfit> {
-    let mut locals = Vec::new();
-    for local in body.get_locals_reader()? {
-        let (count, ty) = local?;
-        locals.push((count, ValType::try_from(ty)?));
-    }
-    let mut code = Rewriter {
-        bytes: Vec::with_capacity(2 * body.as_bytes().len()),
-        pointer: params + locals.iter().map(|(count, _)| count).sum::<u32>(),
-        added,
-    };
-    let (mut operators, begin) = (body.get_operators_reader()?, body.range().start);
-    while !operators.eof() {
-        let (operator, at) = operators.read_with_offset()?;
-        code.push(
-            &operator,
-            &body.as_bytes()[at - begin..operators.original_position() - begin],
-        )?;
-    }
-    locals.extend(SPARE.map(|ty| (1, ty)));
-    let mut function = Function::new(locals);
-    function.raw(code.bytes);
-    Ok(function)
-}
-
-struct Rewriter {
-    bytes: Vec<u8>,
+/// The code of one function, as it is written.
+pub(crate) struct Accesses {
+    pub(crate) bytes: Vec<u8>,
     /// The first of the [`SPARE`] locals.
-    pointer: u32,
-    added: Added,
+    pub(crate) pointer: u32,
+    pub(crate) added: Added,
 }
 
-impl Rewriter {
-    fn push(&mut self, operator: &Operator<'_>, instruction: &[u8]) -> Result<(), Unfit> {
-        let mut code = InstructionSink::new(&mut self.bytes);
-        match *operator {
-            Operator::Call { function_index } => code.call(moved(function_index)),
-            Operator::ReturnCall { function_index } => code.return_call(moved(function_index)),
-            Operator::RefFunc { function_index } => code.ref_func(moved(function_index)),
-            Operator::MemorySize { .. } => code.global_get(self.added.size).i32_const(16).i32_shr_u(),
-            Operator::MemoryGrow { .. } => code.call(self.added.grow),
-            Operator::MemoryCopy { .. } => code.call(self.added.copy),
-            Operator::MemoryFill { .. } => code.call(self.added.fill),
-            Operator::MemoryInit { .. } | Operator::DataDrop { .. } => {
-                let why = "fills its memory while it runs (`memory.init`), as builds for threads do. Take a build without threads";
-                return Err(Unfit(why.into()));
-            }
-            Operator::TableSet { .. }
-            | Operator::TableGrow { .. }
-            | Operator::TableFill { .. }
-            | Operator::TableCopy { .. }
-            | Operator::TableInit { .. }
-            | Operator::ElemDrop { .. } => {
-                let why = "changes a table while it runs, which an image of a match would not hold";
-                return Err(Unfit(why.into()));
-            }
-            _ => return Ok(self.copy_or_translate(instruction)?),
-        };
-        Ok(())
-    }
-
-    fn copy_or_translate(&mut self, instruction: &[u8]) -> wasmparser::Result<()> {
+impl Accesses {
+    pub(crate) fn copy_or_translate(&mut self, instruction: &[u8]) -> wasmparser::Result<()> {
         let Some(Access { opcode_bytes, value }) = access(instruction)? else {
             self.bytes.extend_from_slice(instruction);
             return Ok(());

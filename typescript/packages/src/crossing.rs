@@ -7,7 +7,7 @@ use wasmparser::{FuncType, ValType};
 
 use crate::interface::Entry;
 use crate::rewrite::{Added, ENGINE_FUNCTION, moved};
-use crate::survey::Survey;
+use crate::survey::{SLOTS_MAX, Survey};
 
 pub(crate) fn slot(nth: usize) -> MemArg {
     MemArg {
@@ -45,6 +45,12 @@ pub(crate) fn import(ty: &FuncType, number: u32, added: Added) -> Function {
     code.global_get(added.slots)
         .i32_const(number as i32)
         .call(ENGINE_FUNCTION);
+    if let Some(global) = added.unwinding {
+        // Behind the slots the engine says whether the import has thrown.
+        code.global_get(added.slots)
+            .i32_load(slot(SLOTS_MAX))
+            .global_set(global);
+    }
     for (nth, result) in ty.results().iter().enumerate() {
         load(code.global_get(added.slots), *result, nth);
     }
@@ -101,6 +107,9 @@ fn enter(code: &mut InstructionSink<'_>, entry: Entry, ty: &FuncType, added: Add
     for (nth, result) in ty.results().iter().enumerate().rev() {
         let local = local_for(*result);
         store(code.local_set(local).local_get(SLOTS).local_get(local), *result, nth);
+    }
+    if let Some(global) = added.unwinding {
+        code.i32_const(0).global_set(global);
     }
     code.return_();
 }

@@ -6,7 +6,8 @@ use serde::Serialize;
 use wasmparser::{ExternalKind, FuncType, TypeRef, ValType};
 
 use crate::PLACE;
-use crate::survey::{Survey, can_cross, is_number};
+use crate::services::Service;
+use crate::survey::{Survey, can_cross};
 
 /// What an entry of the dispatcher does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -17,11 +18,17 @@ pub(crate) enum Entry {
     Set(u32),
 }
 
-/// A signature has a letter for each parameter, a colon, and one for each result: `i` for i32, `l` for i64, `f` for f32 and `d` for f64.
+/// A signature has a letter for each parameter, a colon, and one for each result: `i` for i32, `l` for i64, `f` for f32, `d` for f64 and
+/// `r` for `externref`.
 #[derive(Debug, Serialize)]
 pub struct Interface {
     imports: Vec<Import>,
     exports: Vec<Export>,
+    tables: Vec<Table>,
+    /// They are imported after the module's own imports and `memory.grow`.
+    services: Vec<UsedService>,
+    /// Whether exceptions of JavaScript can pass through it.
+    unwinds: bool,
     /// The initial and the greatest number of pages.
     memory: Option<(u64, Option<u64>)>,
     /// The entry of the start function.
@@ -45,13 +52,28 @@ struct Export {
     item: Item,
 }
 
-/// The numbers are entries.
+#[derive(Debug, Serialize)]
+struct Table {
+    /// The entry of each function, if the table is exported. None for a table of references.
+    functions: Option<Vec<Option<u32>>>,
+    initial: u64,
+    maximum: Option<u64>,
+}
+
+#[derive(Debug, Serialize)]
+struct UsedService {
+    signature: String,
+    #[serde(flatten)]
+    service: Service,
+}
+
+/// The numbers are entries, but that of a table is its index.
 #[derive(Debug, Serialize)]
 #[serde(tag = "kind", rename_all = "lowercase")]
 enum Item {
     Function { entry: u32 },
     Memory,
-    Table { elements: Vec<Option<u32>> },
+    Table { table: u32 },
     Global { get: u32, set: Option<u32> },
 }
 
@@ -79,6 +101,16 @@ impl Interface {
             item: item(survey, export.kind, export.index, &mut entries),
         });
         let exports = exports.collect();
+        let tables = survey.tables.iter().map(|table| {
+            let functions = table.elements.iter().filter(|_| table.is_exported);
+            let functions = functions.map(|function| Some(entries.number(Entry::Call((*function)?))));
+            Table {
+                functions: (!table.has_references()).then(|| functions.collect()),
+                initial: table.ty.initial,
+                maximum: table.ty.maximum,
+            }
+        });
+        let tables = tables.collect();
         let imports = survey.imports.iter().map(|import| Import {
             module: import.module.into(),
             name: import.name.into(),
@@ -90,6 +122,9 @@ impl Interface {
         let interface = Self {
             imports: imports.collect(),
             exports,
+            tables,
+            services: Vec::new(),
+            unwinds: survey.unwinds,
             memory: survey.memory.map(|memory| (memory.initial, memory.maximum)),
             start: survey.start.map(|function| entries.number(Entry::Call(function))),
             entries: entries
@@ -100,6 +135,13 @@ impl Interface {
         };
         (interface, entries.all)
     }
+
+    pub(crate) fn add_services(&mut self, survey: &Survey<'_>, services: &[Service]) {
+        self.services.extend(services.iter().map(|service| UsedService {
+            signature: signature(&service.ty(survey)),
+            service: *service,
+        }));
+    }
 }
 
 fn item(survey: &Survey<'_>, kind: ExternalKind, index: u32, entries: &mut Entries) -> Item {
@@ -107,13 +149,7 @@ fn item(survey: &Survey<'_>, kind: ExternalKind, index: u32, entries: &mut Entri
         ExternalKind::Func | ExternalKind::FuncExact => Item::Function {
             entry: entries.number(Entry::Call(index)),
         },
-        ExternalKind::Table => {
-            let functions = survey.tables[index as usize].iter();
-            let elements = functions.map(|function| Some(entries.number(Entry::Call((*function)?))));
-            Item::Table {
-                elements: elements.collect(),
-            }
-        }
+        ExternalKind::Table => Item::Table { table: index },
         ExternalKind::Global => Item::Global {
             get: entries.number(Entry::Get(index)),
             set: survey.globals[index as usize]
@@ -128,13 +164,14 @@ fn item(survey: &Survey<'_>, kind: ExternalKind, index: u32, entries: &mut Entri
 impl Entry {
     /// None if JavaScript cannot call it.
     pub(crate) fn ty(self, survey: &Survey<'_>) -> Option<FuncType> {
-        let number = |global: u32| Some(survey.globals[global as usize].content_type).filter(|ty| is_number(*ty));
-        match self {
-            Self::Place => Some(FuncType::new([ValType::I32; 2], [])),
-            Self::Call(function) => Some(survey.type_of(function).clone()).filter(can_cross),
-            Self::Get(global) => Some(FuncType::new([], [number(global)?])),
-            Self::Set(global) => Some(FuncType::new([number(global)?], [])),
-        }
+        let value = |global: u32| survey.globals[global as usize].content_type;
+        let ty = match self {
+            Self::Place => FuncType::new([ValType::I32; 2], []),
+            Self::Call(function) => survey.type_of(function).clone(),
+            Self::Get(global) => FuncType::new([], [value(global)]),
+            Self::Set(global) => FuncType::new([value(global)], []),
+        };
+        Some(ty).filter(can_cross)
     }
 }
 
@@ -143,7 +180,8 @@ fn signature(ty: &FuncType) -> String {
         ValType::I64 => 'l',
         ValType::F32 => 'f',
         ValType::F64 => 'd',
-        ValType::I32 | ValType::V128 | ValType::Ref(_) => 'i',
+        ValType::Ref(_) => 'r',
+        ValType::I32 | ValType::V128 => 'i',
     };
     let params = ty.params().iter().map(letter);
     params.chain([':']).chain(ty.results().iter().map(letter)).collect()

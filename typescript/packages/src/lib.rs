@@ -11,12 +11,16 @@
 #![deny(clippy::disallowed_methods)]
 
 mod accesses;
+mod body;
 mod crossing;
 mod interface;
+mod references;
 mod rewrite;
+mod services;
 mod starter;
 mod survey;
 mod unfit;
+mod unwinding;
 
 #[cfg(test)]
 mod tests;
@@ -59,8 +63,9 @@ impl Package {
     /// The module is not valid, or has state that an image would not hold.
     pub fn read(module: &[u8]) -> Result<Self, Unfit> {
         let survey = Survey::of(module)?;
-        let (interface, entries) = Interface::of(&survey);
-        let (code, globals) = rewrite::module(&survey, &entries)?;
+        let (mut interface, entries) = Interface::of(&survey);
+        let (code, globals, services) = rewrite::module(&survey, &entries)?;
+        interface.add_services(&survey, &services);
         Ok(Self {
             code,
             data: survey.data.iter().map(|(at, bytes)| (*at, bytes.to_vec())).collect(),

@@ -9,11 +9,13 @@ use std::convert::Infallible;
 use wasm_encoder::reencode::{self, Reencode};
 use wasm_encoder::{
     CodeSection, ConstExpr, ElementSection, Elements, ExportKind, ExportSection, FunctionSection, GlobalSection,
-    GlobalType, ImportSection, MemoryType, Module, TableSection, TypeSection, ValType,
+    GlobalType, ImportSection, MemoryType, Module, RefType, TableSection, TableType, TypeSection, ValType,
 };
-use wasmparser::ExternalKind;
+use wasmparser::{ElementItems, ExternalKind};
 
+use crate::body::{self, Rewriter};
 use crate::interface::Entry;
+use crate::services::Service;
 use crate::survey::Survey;
 use crate::{DISPATCHER, ENGINE, IMPORT, Unfit, accesses, crossing};
 
@@ -27,11 +29,16 @@ pub(crate) struct Added {
     pub(crate) base: u32,
     pub(crate) size: u32,
     pub(crate) slots: u32,
+    /// The global of `unwinding.rs`, if the module needs it.
+    pub(crate) unwinding: Option<u32>,
     /// Functions in place of `memory.grow`, `memory.copy` and `memory.fill`.
     pub(crate) grow: u32,
     pub(crate) copy: u32,
     pub(crate) fill: u32,
     dispatcher: u32,
+    /// The function and the type of the first service.
+    pub(crate) services: u32,
+    pub(crate) service_types: u32,
 }
 
 /// The new index of one of the package's functions.
@@ -39,13 +46,20 @@ pub(crate) fn moved(function: u32) -> u32 {
     function + 1
 }
 
-struct Moving;
+pub(crate) struct Moving;
 
 impl Reencode for Moving {
     type Error = Infallible;
 
     fn function_index(&mut self, function: u32) -> Result<u32, reencode::Error> {
         Ok(moved(function))
+    }
+
+    fn val_type(&mut self, ty: wasmparser::ValType) -> Result<ValType, reencode::Error> {
+        match ty {
+            wasmparser::ValType::EXTERNREF => Ok(ValType::I32),
+            _ => reencode::utils::val_type(self, ty),
+        }
     }
 }
 
@@ -58,17 +72,21 @@ impl From<reencode::Error> for Unfit {
 /// The names and types of a module's mutable globals.
 pub(crate) type Globals = Vec<(String, ValType)>;
 
-pub(crate) fn module(survey: &Survey<'_>, entries: &[Entry]) -> Result<(Vec<u8>, Globals), Unfit> {
+pub(crate) fn module(survey: &Survey<'_>, entries: &[Entry]) -> Result<(Vec<u8>, Globals, Vec<Service>), Unfit> {
     let (global, function) = (survey.globals.len() as u32, moved(survey.functions.len() as u32));
     let added = Added {
         base: global,
         size: global + 1,
         slots: global + 2,
+        unwinding: survey.unwinds.then_some(global + 3),
         grow: function,
         copy: function + 1,
         fill: function + 2,
         dispatcher: function + 3,
+        services: function + 4,
+        service_types: survey.types.len() as u32 + 3,
     };
+    let (code, services) = code(survey, entries, added)?;
     let mut types = TypeSection::new();
     for ty in &survey.types {
         types.ty().func_type(&Moving.func_type(ty.clone())?);
@@ -88,9 +106,9 @@ pub(crate) fn module(survey: &Survey<'_>, entries: &[Entry]) -> Result<(Vec<u8>,
     {
         functions.function(*ty);
     }
-    let mut tables = TableSection::new();
-    if let Some(section) = survey.table_section.clone() {
-        Moving.parse_table_section(&mut tables, section)?;
+    for service in &services {
+        functions.function(types.len());
+        types.ty().func_type(&Moving.func_type(service.ty(survey))?);
     }
     let (globals, mutable) = globals(survey)?;
     let mut exports = ExportSection::new();
@@ -103,11 +121,9 @@ pub(crate) fn module(survey: &Survey<'_>, entries: &[Entry]) -> Result<(Vec<u8>,
     }
     let mut module = Module::new();
     module.section(&types).section(&imports).section(&functions);
-    module.section(&tables).section(&globals).section(&exports);
-    module
-        .section(&elements(survey)?)
-        .section(&code(survey, entries, added)?);
-    Ok((module.finish(), named))
+    module.section(&tables(survey)).section(&globals).section(&exports);
+    module.section(&elements(survey)?).section(&code);
+    Ok((module.finish(), named, services))
 }
 
 const ANY_MEMORY: MemoryType = MemoryType {
@@ -126,16 +142,42 @@ pub(crate) fn variable(val_type: ValType) -> GlobalType {
     }
 }
 
+/// A table of references leaves an empty one behind, so that the others keep their indices.
+fn tables(survey: &Survey<'_>) -> TableSection {
+    let mut tables = TableSection::new();
+    for table in &survey.tables {
+        let len = table.elements.len() as u64;
+        tables.table(TableType {
+            element_type: RefType::FUNCREF,
+            table64: false,
+            minimum: len,
+            maximum: Some(len),
+            shared: false,
+        });
+    }
+    tables
+}
+
 /// With the indices and types of the mutable ones.
 fn globals(survey: &Survey<'_>) -> Result<(GlobalSection, Vec<(u32, ValType)>), Unfit> {
     let (mut globals, mut mutable) = (GlobalSection::new(), Vec::new());
-    if let Some(section) = survey.global_section.clone() {
-        Moving.parse_global_section(&mut globals, section)?;
+    for global in survey.global_section.clone().into_iter().flatten() {
+        let global = global?;
+        match global.ty.content_type {
+            // Null is its only possible value.
+            wasmparser::ValType::EXTERNREF => {
+                _ = globals.global(Moving.global_type(global.ty)?, &ConstExpr::i32_const(0))
+            }
+            _ => Moving.parse_global(&mut globals, global)?,
+        }
     }
     for (index, ty) in (0..).zip(&survey.globals).filter(|(_, ty)| ty.mutable) {
         mutable.push((index, Moving.val_type(ty.content_type)?));
     }
-    for _ in ["base", "size", "slots"] {
+    for _ in ["base", "size", "slots"]
+        .into_iter()
+        .chain(survey.unwinds.then_some("unwinding"))
+    {
         mutable.push((globals.len(), ValType::I32));
         globals.global(variable(ValType::I32), &ConstExpr::i32_const(0));
     }
@@ -144,26 +186,36 @@ fn globals(survey: &Survey<'_>) -> Result<(GlobalSection, Vec<(u32, ValType)>), 
 
 fn elements(survey: &Survey<'_>) -> Result<ElementSection, Unfit> {
     let mut elements = ElementSection::new();
-    if let Some(section) = survey.element_section.clone() {
-        Moving.parse_element_section(&mut elements, section)?;
+    for segment in survey.element_section.clone().into_iter().flatten() {
+        let segment = segment?;
+        if !matches!(
+            segment.items,
+            ElementItems::Expressions(wasmparser::RefType::EXTERNREF, _)
+        ) {
+            Moving.parse_element(&mut elements, segment)?;
+        }
     }
     // Code may take a reference to a function that was exported.
     let exported = survey.exports.iter().filter(|export| export.kind == ExternalKind::Func);
     let exported: Vec<_> = exported.map(|export| moved(export.index)).collect();
-    if survey.bodies.iter().any(accesses::takes_references) {
+    if survey.bodies.iter().any(body::takes_references) {
         elements.declared(Elements::Functions(Cow::Owned(exported)));
     }
     Ok(elements)
 }
 
-fn code(survey: &Survey<'_>, entries: &[Entry], added: Added) -> Result<CodeSection, Unfit> {
+fn code(survey: &Survey<'_>, entries: &[Entry], added: Added) -> Result<(CodeSection, Vec<Service>), Unfit> {
     let (mut code, imported) = (CodeSection::new(), survey.imported_functions());
     for function in 0..imported {
         code.function(&crossing::import(survey.type_of(function), function, added));
     }
+    let mut rewriter = Rewriter {
+        survey,
+        added,
+        services: Vec::new(),
+    };
     for (function, body) in (imported..).zip(&survey.bodies) {
-        let params = survey.type_of(function).params().len() as u32;
-        code.function(&accesses::rewritten(body, params, added)?);
+        code.function(&rewriter.body(body, survey.type_of(function))?);
     }
     // The SDK makes the window grow, as one more import.
     let of_grow = wasmparser::FuncType::new([wasmparser::ValType::I32], [wasmparser::ValType::I32]);
@@ -171,5 +223,8 @@ fn code(survey: &Survey<'_>, entries: &[Entry], added: Added) -> Result<CodeSect
     code.function(&accesses::copy(added));
     code.function(&accesses::fill(added));
     code.function(&crossing::dispatcher(survey, entries, added));
-    Ok(code)
+    for (number, service) in (imported + 1..).zip(&rewriter.services) {
+        code.function(&crossing::import(&service.ty(survey), number, added));
+    }
+    Ok((code, rewriter.services))
 }

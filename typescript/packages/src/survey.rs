@@ -1,44 +1,45 @@
 //! Validates a module, reads its parts, and refuses what a match cannot run.
 
+use std::collections::BTreeSet;
+
 use wasmparser::{
-    ConstExpr, DataKind, ElementItems, ElementKind, ElementSectionReader, Export, FuncType, FunctionBody,
-    GlobalSectionReader, GlobalType, Import, MemoryType, Operator, Parser, Payload, TableInit, TableSectionReader,
-    TypeRef, ValType, Validator, WasmFeatures,
+    ConstExpr, DataKind, ElementItems, ElementKind, ElementSectionReader, Export, ExternalKind, FuncType, FunctionBody,
+    GlobalSectionReader, GlobalType, Import, MemoryType, Operator, Parser, Payload, RefType, TableInit,
+    TableSectionReader, TableType, TypeRef, ValType, Validator, WasmFeatures,
 };
 
 use crate::unfit::Unfit;
+use crate::{references, unwinding};
 
 /// `accesses.rs` knows every instruction of these that touches memory.
-const SUPPORTED: WasmFeatures = WasmFeatures::WASM2
-    .difference(WasmFeatures::GC_TYPES)
-    .union(WasmFeatures::TAIL_CALL);
+const SUPPORTED: WasmFeatures = WasmFeatures::WASM2.union(WasmFeatures::TAIL_CALL);
 
 /// The features that compilers are known to use, with what an author can do. The first that a module needs is named.
-const REFUSED: [(WasmFeatures, &str); 7] = [
+const REFUSED: [(WasmFeatures, &str); 6] = [
     (
         WasmFeatures::THREADS,
-        "uses threads or a shared memory. Take a build without threads",
+        "uses threads or a shared memory. Take a build without threads: for Emscripten, without `-pthread`",
     ),
     (
         WasmFeatures::RELAXED_SIMD,
-        "uses relaxed SIMD, whose results differ between processors. Take a build without it",
+        "uses relaxed SIMD, whose results differ between processors. Take a build without it: for Emscripten, with `-msimd128` in place of \
+         `-mrelaxed-simd`",
     ),
     (
         WasmFeatures::EXCEPTIONS.union(WasmFeatures::LEGACY_EXCEPTIONS),
-        "uses the exceptions of WebAssembly. Take a build without them",
+        "uses the exceptions of WebAssembly. Take a build without them: for Emscripten, with `-fexceptions` in place of \
+         `-fwasm-exceptions`; for Rust, with its default `panic=abort`",
     ),
-    (WasmFeatures::MEMORY64, "has a memory with 64-bit addresses"),
+    (
+        WasmFeatures::MEMORY64,
+        "has a memory with 64-bit addresses. Take a build for wasm32",
+    ),
     (WasmFeatures::MULTI_MEMORY, "has several memories"),
     (WasmFeatures::GC, "uses the garbage collector of WebAssembly"),
-    (
-        WasmFeatures::GC_TYPES,
-        "holds references to JavaScript (`externref`). Take a build without reference types; for wasm-bindgen, build with \
-         `-C target-cpu=mvp`",
-    ),
 ];
 
 /// The parameters or the results of a function that crosses to JavaScript. `webassembly.c` has as many slots.
-const SLOTS_MAX: usize = 64;
+pub(crate) const SLOTS_MAX: usize = 64;
 
 /// The elements of all tables together. A match has 100,000 by default.
 const ELEMENTS_MAX: u64 = 90_000;
@@ -54,21 +55,56 @@ pub(crate) struct Survey<'a> {
     pub(crate) globals: Vec<GlobalType>,
     pub(crate) exports: Vec<Export<'a>>,
     pub(crate) start: Option<u32>,
-    /// The function in each element of each table.
-    pub(crate) tables: Vec<Vec<Option<u32>>>,
+    pub(crate) tables: Vec<Table>,
     pub(crate) data: Vec<(u32, &'a [u8])>,
-    pub(crate) table_section: Option<TableSectionReader<'a>>,
+    /// Whether it uses `externref` anywhere.
+    pub(crate) has_references: bool,
+    /// See [`references::null_tests`].
+    pub(crate) null_tests: BTreeSet<usize>,
+    /// See [`unwinding::is_needed`].
+    pub(crate) unwinds: bool,
     pub(crate) global_section: Option<GlobalSectionReader<'a>>,
     pub(crate) element_section: Option<ElementSectionReader<'a>>,
 }
 
+pub(crate) struct Table {
+    pub(crate) ty: TableType,
+    /// The function in each element. Empty for a table of references.
+    pub(crate) elements: Vec<Option<u32>>,
+    pub(crate) is_exported: bool,
+}
+
+impl Table {
+    pub(crate) fn has_references(&self) -> bool {
+        self.ty.element_type == RefType::EXTERNREF
+    }
+
+    /// Whether JavaScript can add elements.
+    pub(crate) fn is_open(&self) -> bool {
+        self.is_exported && self.ty.maximum != Some(self.ty.initial)
+    }
+}
+
 impl<'a> Survey<'a> {
     pub(crate) fn of(module: &'a [u8]) -> Result<Self, Unfit> {
-        validate(module)?;
-        let mut survey = Self::default();
+        let mut survey = Self {
+            has_references: validate(module)?,
+            ..Self::default()
+        };
         for payload in Parser::new(0).parse_all(module) {
             survey.read(payload?)?;
         }
+        for export in survey
+            .exports
+            .iter()
+            .filter(|export| export.kind == ExternalKind::Table)
+        {
+            survey.tables[export.index as usize].is_exported = true;
+        }
+        if survey.has_references {
+            survey.null_tests = references::null_tests(module)?;
+        }
+        survey.unwinds = unwinding::is_needed(&survey);
         Ok(survey)
     }
 
@@ -111,15 +147,23 @@ impl<'a> Survey<'a> {
     }
 
     fn import(&mut self, import: Import<'a>) -> Result<(), Unfit> {
-        let refuse = |what: &str| Err(Unfit(format!("imports {what} ({}.{})", import.module, import.name)));
+        let refuse = |what: &str, remedy: &str| {
+            Err(Unfit(format!(
+                "imports {what} ({}.{}){remedy}",
+                import.module, import.name
+            )))
+        };
         match import.ty {
             TypeRef::Func(ty) if can_cross(&self.types[ty as usize]) => self.functions.push(ty),
             TypeRef::Func(_) | TypeRef::FuncExact(_) => {
-                return refuse("a function with more than numbers in its signature");
+                return refuse("a function with more than numbers and `externref` in its signature", "");
             }
             TypeRef::Memory(memory) => self.memory = Some(memory),
             TypeRef::Table(_) | TypeRef::Global(_) | TypeRef::Tag(_) => {
-                return refuse("a table or a global, as modules for dynamic linking do");
+                return refuse(
+                    "a table or a global, as modules for dynamic linking do",
+                    ". Link it statically",
+                );
             }
         }
         self.imports.push(import);
@@ -128,15 +172,23 @@ impl<'a> Survey<'a> {
 
     fn read_tables(&mut self, section: TableSectionReader<'a>) -> Result<(), Unfit> {
         let mut elements = 0;
-        for table in section.clone() {
+        for table in section {
             let table = table?;
             elements += table.ty.initial;
             if elements > ELEMENTS_MAX || !matches!(table.init, TableInit::RefNull) {
                 return Err(Unfit(format!("has tables of more than {ELEMENTS_MAX} elements")));
             }
-            self.tables.push(vec![None; table.ty.initial as usize]);
+            let functions = if table.ty.element_type == RefType::FUNCREF {
+                table.ty.initial
+            } else {
+                0
+            };
+            self.tables.push(Table {
+                ty: table.ty,
+                elements: vec![None; functions as usize],
+                is_exported: false,
+            });
         }
-        self.table_section = Some(section);
         Ok(())
     }
 
@@ -164,11 +216,13 @@ impl<'a> Survey<'a> {
             };
             let functions: Result<Vec<_>, _> = match segment.items {
                 ElementItems::Functions(all) => all.into_iter().map(|function| function.map(Some)).collect(),
+                // They can only be null, as the table's elements are.
+                ElementItems::Expressions(RefType::EXTERNREF, _) => continue,
                 ElementItems::Expressions(_, all) => all.into_iter().map(|item| referenced(&item?)).collect(),
             };
             let (functions, at) = (functions?, offset(&offset_expr)? as usize);
             let table = &mut self.tables[table_index.unwrap_or(0) as usize];
-            let place = table.get_mut(at..at + functions.len());
+            let place = table.elements.get_mut(at..at + functions.len());
             let place = place.ok_or_else(|| Unfit("has elements beyond the end of their table".into()))?;
             place.copy_from_slice(&functions);
         }
@@ -177,12 +231,16 @@ impl<'a> Survey<'a> {
     }
 }
 
-fn validate(module: &[u8]) -> Result<(), Unfit> {
+/// Returns whether the module needs `externref`.
+fn validate(module: &[u8]) -> Result<bool, Unfit> {
     if !module.starts_with(b"\0asm\x01\0\0\0") {
         return Err(Unfit("is not a core module: it does not begin as one".into()));
     }
     let with = |features| Validator::new_with_features(features).validate_all(module);
-    let Err(fault) = with(SUPPORTED) else { return Ok(()) };
+    if with(SUPPORTED.difference(WasmFeatures::GC_TYPES)).is_ok() {
+        return Ok(false);
+    }
+    let Err(fault) = with(SUPPORTED) else { return Ok(true) };
     with(WasmFeatures::all())?;
     let mut needed = REFUSED.iter();
     let needed = needed.find(|(feature, _)| with(WasmFeatures::all().difference(*feature)).is_err());
@@ -207,12 +265,13 @@ fn referenced(expression: &ConstExpr<'_>) -> wasmparser::Result<Option<u32>> {
     })
 }
 
-pub(crate) fn is_number(ty: ValType) -> bool {
+fn is_number(ty: ValType) -> bool {
     matches!(ty, ValType::I32 | ValType::I64 | ValType::F32 | ValType::F64)
 }
 
 /// Whether JavaScript can call such a function, or be called as one.
 pub(crate) fn can_cross(ty: &FuncType) -> bool {
-    let fits = |all: &[ValType]| all.len() <= SLOTS_MAX && all.iter().copied().all(is_number);
+    let fits =
+        |all: &[ValType]| all.len() <= SLOTS_MAX && all.iter().all(|ty| is_number(*ty) || *ty == ValType::EXTERNREF);
     fits(ty.params()) && fits(ty.results())
 }

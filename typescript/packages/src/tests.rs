@@ -132,7 +132,7 @@ fn what_a_match_cannot_run_is_refused_with_its_reason() {
         ("(memory i64 1)", "64-bit addresses"),
         ("(memory 1) (memory 1)", "several memories"),
         ("(type (struct))", "garbage collector"),
-        ("(table 1 externref)", "`externref`"),
+        ("(global (mut externref) (ref.null extern))", "no number"),
         (
             "(global i32 (i32.add (i32.const 1) (i32.const 1)))",
             "more than WebAssembly 2.0",
@@ -160,16 +160,48 @@ fn what_a_match_cannot_run_is_refused_with_its_reason() {
 }
 
 #[test]
+fn only_a_module_whose_glue_catches_is_made_to_unwind() {
+    let set_threw = |name: &str| {
+        format!(
+            "(memory 1) (func (export \"{name}\") (param i32 i32) (if (i32.eqz (i32.load (i32.const 8)))
+               (then (i32.store (i32.const 8) (local.get 0)) (i32.store (i32.const 12) (local.get 1)))))"
+        )
+    };
+    for (parts, unwinds) in [
+        ("(import \"env\" \"invoke_v\" (func))", true),
+        (&set_threw("q"), true),
+        (&set_threw("setThrew"), false),
+        (
+            "(import \"a\" \"b\" (func)) (export \"c\" (func 0)) (func (export \"d\"))",
+            false,
+        ),
+    ] {
+        let module = wat::parse_str(format!("(module {parts})")).unwrap();
+        assert_eq!(Survey::of(&module).unwrap().unwinds, unwinds, "{parts}");
+    }
+}
+
+#[test]
 fn unusual_modules_are_valid_when_they_are_rewritten() {
     for parts in [
         "",
+        "(table 2 externref) (elem (i32.const 1) externref (ref.null extern)) (global (export \"g\") externref (ref.null extern))
+         (table $f 1 funcref) (elem (table $f) (i32.const 0) func 0) (func (call_indirect $f (i32.const 0)))",
+        "(func (param externref funcref) (result externref) (local externref)
+           (select (result externref) (block (result externref) (loop (result externref) (local.get 2)))
+             (if (result externref) (ref.is_null (local.get 1)) (then (ref.null extern)) (else (local.get 0)))
+             (ref.is_null (local.get 0))))
+         (func unreachable ref.is_null drop)",
+        "(import \"env\" \"invoke_v\" (func)) (table (export \"t\") 1 funcref)
+         (func (result i64 f32 f64 v128 funcref externref) (call 0) (call 1))
+         (func (result f32) (return_call_indirect (param i64) (result f32) (i64.const 1) (i32.const 2)))",
         "(func $f (export \"f\")) (func (drop (ref.func $f)))",
         "(func (export \"wide\") (param v128)) (global (export \"g\") v128 (v128.const i64x2 0 0))",
         "(import \"a\" \"b\" (func $b (result i64 f32))) (export \"b\" (func $b)) (func (result i64 f32) (return_call $b))",
         "(import \"a\" \"m\" (memory 0)) (table (export \"t\") 2 funcref) (elem (i32.const 0) funcref (ref.null func) (ref.func 0)) (func)",
     ] {
         let code = package(&format!("(module {parts})")).unwrap().code;
-        let valid = wasmparser::Validator::new().validate_all(&code);
+        let valid = wasmparser::Validator::new_with_features(!wasmparser::WasmFeatures::GC_TYPES).validate_all(&code);
         assert!(valid.is_ok(), "{parts}: {:?}", valid.err());
     }
 }

@@ -1,0 +1,116 @@
+// `WebAssembly.Table`. What changes in a table is an array here, so an image holds it (packages/src/services.rs).
+
+import { engine } from "./host.ts";
+import { LinkError, RuntimeError } from "./wasm-errors.ts";
+import { refusal } from "./wasm-loading.ts";
+
+/** The limit of the JavaScript API of WebAssembly. */
+const ELEMENTS_MAX = 10_000_000;
+
+export type Callable = (...values: unknown[]) => unknown;
+
+export interface TableType {
+  /** The dispatcher's entry for each function of an exported table. A table of references has none. */
+  functions: (number | null)[] | null;
+  initial: number;
+  maximum: number | null;
+}
+
+export type Service = { signature: string } & (
+  | { kind: "size" | "get" | "set" | "grow" | "fill" | "call"; table: number }
+  | { kind: "copy"; table: number; from: number }
+  | { kind: "abort" }
+);
+
+/** The function that performs an instruction for a module with these tables. */
+export let serve: (service: Service, tables: Table[]) => unknown;
+
+/** Only modules make tables. Unlike a browser's, a table of functions takes any function, so `addFunction` compiles no module. */
+export class Table {
+  readonly #type: TableType;
+  readonly #functionOf: (entry: number) => Callable;
+  /** How many elements are the module's own functions. They come first, and do not change. */
+  readonly #fixed: number;
+  readonly #values: unknown[] = [];
+
+  constructor(type: TableType, functionOf: (entry: number) => Callable) {
+    if (type.functions === undefined) throw new LinkError(refusal("makes a table outside of a module. Link it statically"));
+    [this.#type, this.#functionOf, this.#fixed] = [type, functionOf, type.functions ? type.initial : 0];
+    this.#grow(null, type.initial - this.#fixed);
+  }
+
+  get length(): number {
+    return this.#fixed + this.#values.length;
+  }
+
+  get(index: number): unknown {
+    if (this.#check(index, 1) >= this.#fixed) return this.#values[(index >>> 0) - this.#fixed];
+    const entry = this.#type.functions?.[index >>> 0] ?? null;
+    return entry === null ? null : this.#functionOf(entry);
+  }
+
+  set(index: number, value?: unknown): void {
+    if (this.#check(index, 1) < this.#fixed) {
+      throw new TypeError(refusal("replaces a module's own function in a table. A match can change only what `grow` has added"));
+    }
+    this.#values[(index >>> 0) - this.#fixed] = this.#element(value);
+  }
+
+  grow(count: number, value?: unknown): number {
+    const before = this.#grow(this.#element(value), count);
+    if (before < 0) throw new RangeError(`the table cannot grow from ${this.length} elements by ${count}`);
+    return before;
+  }
+
+  #element(value: unknown): unknown {
+    if (!this.#type.functions || typeof value === "function") return value;
+    if (value === undefined || value === null) return null;
+    throw new TypeError("a table of functions takes a function or null");
+  }
+
+  /** Returns the index without a sign, if so many elements begin there. */
+  #check(index: number, count: number): number {
+    if ((index >>> 0) + (count >>> 0) <= this.#fixed + this.#values.length) return index >>> 0;
+    throw new RangeError(`an access at ${index} is out of bounds in a table of ${this.length} elements`);
+  }
+
+  /** Returns the length before, or -1. */
+  #grow(value: unknown, count: number): number {
+    const before = this.length;
+    if (before + (count >>> 0) > Math.min(this.#type.maximum ?? Infinity, ELEMENTS_MAX)) return -1;
+    for (let left = count >>> 0; left > 0; left--) this.#values.push(value);
+    return before;
+  }
+
+  static {
+    serve = (service, tables) => {
+      if (service.kind === "abort") return engine.wasm.throwSwallowed;
+      const table = tables[service.table] as Table;
+      switch (service.kind) {
+        case "size":
+          return () => table.length;
+        case "get":
+          return (index: number) => table.#values[table.#check(index, 1)];
+        case "set":
+          return (index: number, value: unknown) => table.set(index, value);
+        case "grow":
+          return (value: unknown, count: number) => table.#grow(value, count);
+        case "fill":
+          return (index: number, value: unknown, count: number) => table.#values.fill(value, table.#check(index, count), index + count);
+        case "copy":
+          return (to: number, from: number, count: number) => {
+            const source = tables[service.from] as Table;
+            let at = table.#check(to, count);
+            for (const value of source.#values.slice(source.#check(from, count), from + count)) table.#values[at++] = value;
+          };
+        case "call":
+          return (...values: unknown[]) => {
+            const index = values.pop() as number;
+            const added = table.get(index) as Callable | null;
+            if (!added) throw new RuntimeError(`the table has no function at ${index}`);
+            return added(...values);
+          };
+      }
+    };
+  }
+}
