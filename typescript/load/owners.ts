@@ -3,6 +3,8 @@
 // The owner is the bot whose callback began the current turn of the event loop. Promises continue within that turn, so they need no
 // tracking; AsyncLocalStorage would slow each of them down.
 
+import { fetchOrRead } from "./files.ts";
+
 export interface Owner {
   readonly timers: Set<NodeJS.Timeout>;
   readonly isStopped: boolean;
@@ -53,7 +55,6 @@ export function ownTimers(): void {
     current?.timers.delete(timer);
     unowned.clearTimeout(timer);
   };
-  const { fetch } = globalThis;
   Object.assign(globalThis, {
     window: globalThis,
     self: globalThis,
@@ -66,7 +67,7 @@ export function ownTimers(): void {
     fetch(...request: Parameters<typeof fetch>) {
       const owner = current;
       current = undefined;
-      const response = fetch(...request).finally(() => turnOf(owner));
+      const response = fetchOrRead(...request).finally(() => turnOf(owner));
       current = owner;
       return response;
     },

@@ -4,7 +4,7 @@
 // Everything is listed before the first match begins, with what it held then. So a save can tell whether the match has changed it, and all
 // matches share the lists.
 
-import { contentsOf, isProxy } from "./contents.ts";
+import { contentsOf, entriesIn, isProxy } from "./contents.ts";
 
 /** The place of its holder's name among the names of a save (-1 for a file), and its key there. Items of lists have a hash of their content. */
 export type Name = [holder: number, key: string | number, hash?: number];
@@ -100,6 +100,8 @@ function remembered(thing: unknown): unknown[] | undefined {
   if (thing === globalThis) return undefined;
   const size = thing instanceof ArrayBuffer ? Reflect.get(thing, "byteLength") / 4 : Array.isArray(thing) ? 2 * thing.length : 0;
   if (size > room / 2) return undefined;
+  // Listing a dictionary would take megabytes.
+  if (2 * entriesIn(thing as object) > room) return undefined;
   let held = contentsOf(thing as object);
   if (typeof thing === "function") held = held.filter((_, at) => isWorthNaming(thing, held[at - (at % 2)]));
   if (held.length > room) return undefined;

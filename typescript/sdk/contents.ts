@@ -36,6 +36,18 @@ export function contentsOf(object: object): unknown[] {
   return contents;
 }
 
+/** How many entries a collection has, or how many keys a plain object; 0 for anything else. */
+export function entriesIn(object: object): number {
+  const prototype = !isProxy(object) && Object.getPrototypeOf(object);
+  if (prototype === Object.prototype) return Reflect.ownKeys(object).length;
+  try {
+    return prototype === Map.prototype || prototype === Set.prototype ? Reflect.get(prototype, "size", object) : 0;
+  } catch {
+    // It only has the prototype.
+    return 0;
+  }
+}
+
 /** Steps of a path that are shown at its beginning, and at its end. */
 const STEPS_SHOWN = 8;
 

@@ -33,6 +33,6 @@ export const AWAITS: boolean = false;
 /** The module's name by its file or directory, if the script has neither a class nor a manifest. */
 export const NAME: string = "";
 
-/** Whether any file mentions `WebAssembly`, and whether the build has put files with some beside the modules. */
+/** Whether any file mentions `WebAssembly`, and whether the build has put files that the top level loads beside the modules. */
 export const WASM: boolean = false;
 export const WASM_FILES: boolean = false;

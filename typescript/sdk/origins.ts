@@ -5,6 +5,9 @@ import { DEEPEST, NEED_NODE, ORIGINS } from "./facts.ts";
 export const TOP_LEVEL_ONLY: string =
   "WebAssembly is loaded only while the top level of a script runs. Initialise the package once, outside of the class: `await RAPIER.init()`";
 
+const FILES_ONLY =
+  'A script fetches only at its top level, and only files that it names with a literal: `await fetch(new URL("./name", import.meta.url))`';
+
 /** An error's stack by the original files, without the frames that link CommonJS, and with what the build knows about its cause. */
 export function stackOf(error: Error): string {
   const stack = String(error.stack ?? "");
@@ -14,6 +17,7 @@ export function stackOf(error: Error): string {
   const chain = global && NEED_NODE[`${global} ${/\((.*):\d+:\d+\)/.exec(stack)?.[1]}`];
   const frames = withOrigins(stack).replace(/^ +at (\$rookery_\w+ .*|require .*|.*\?exports:.*)$/gm, "");
   if (global === "WebAssembly") return `${frames}\n  ${TOP_LEVEL_ONLY}`;
+  if (global === "fetch" || global === "URL") return `${frames}\n  ${FILES_ONLY}`;
   if (global === "Worker") return `${frames}\n  A match has no threads. Take a build of the package without them`;
   return chain ? `${frames}\n  \`${global}\` is a global of Node.js, which a match does not have${chain}` : frames;
 }

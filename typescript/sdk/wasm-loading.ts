@@ -1,5 +1,6 @@
-// How the bytes of WebAssembly reach a script, while its top level runs. The build has put them beside the modules (src/wasm.rs).
+// How WebAssembly and fetched files reach a script, while its top level runs. The build has put them beside the modules (src/wasm.rs).
 
+import { TextDecoder } from "./encoding.ts";
 import { engine } from "./host.ts";
 import { caller, TOP_LEVEL_ONLY } from "./origins.ts";
 
@@ -59,7 +60,7 @@ export class Response {
   readonly ok = true;
   readonly status = 200;
   readonly type = "basic";
-  readonly headers = { get: (name: string): string | null => (name.toLowerCase() === "content-type" ? "application/wasm" : null) };
+  readonly headers = { get: (name: string): string | null => (name.toLowerCase() === "content-type" ? typeOf(this.url) : null) };
 
   constructor(
     private readonly content: Uint8Array,
@@ -73,6 +74,37 @@ export class Response {
   async arrayBuffer(): Promise<ArrayBufferLike> {
     return this.content.buffer;
   }
+
+  async text(): Promise<string> {
+    return this.#decode();
+  }
+
+  async json(): Promise<unknown> {
+    const text = this.#decode();
+    try {
+      return JSON.parse(text);
+    } catch (error) {
+      throw error instanceof SyntaxError ? new SyntaxError(`${this.#file} is not JSON: ${error.message}`) : error;
+    }
+  }
+
+  get #file(): string {
+    return this.url.replace(/^rookery:file\/\d+\//, "") || "the response";
+  }
+
+  /** A browser puts U+FFFD for what is not UTF-8. The build can tell the author instead. */
+  #decode(): string {
+    try {
+      return new TextDecoder("utf-8", { fatal: true }).decode(this.content);
+    } catch (error) {
+      throw error instanceof TypeError ? new TypeError(`${this.#file} is not UTF-8; save it as UTF-8`) : error;
+    }
+  }
+}
+
+function typeOf(url: string): string {
+  if (url === "" || url.endsWith(".wasm")) return "application/wasm";
+  return url.endsWith(".json") ? "application/json" : "application/octet-stream";
 }
 
 export async function fetch(address: unknown): Promise<Response> {
@@ -80,7 +112,8 @@ export async function fetch(address: unknown): Promise<Response> {
   const url = String(address);
   const data = /^data:[^,]*;base64,/.exec(url.slice(0, 100))?.[0];
   const bytes = data ? Uint8Array.fromBase64(url.slice(data.length)) : engine.wasm.file(url, false);
+  if (bytes && url.endsWith("?refused")) throw new TypeError(engine.decode(bytes as Uint8Array));
   if (bytes) return new Response(bytes as Uint8Array, data ? "" : url);
-  const remedy = 'It fetches only the files that it names as `new URL("./name.wasm", import.meta.url)`';
+  const remedy = 'It fetches only the files that it names as `new URL("./name", import.meta.url)`';
   throw new TypeError(`${owner()} fetches ${JSON.stringify(url.slice(0, 200))}, and a script has no network. ${remedy}`);
 }

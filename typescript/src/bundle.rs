@@ -2,18 +2,18 @@
 //!
 //! Numbers have 32 bits, low byte first. First comes the number of modules, then for each the offset of its name, offset and length of its
 //! code, and offset and number of its places. Texts end with a zero, and everything begins at a multiple of four. The files of
-//! `wasm.rs` follow the modules, in the same form.
+//! `wasm.rs` and `data.rs` follow the modules, in the same form.
 
 use crate::facts::facts;
 use crate::files::quoted;
-use crate::graph::{BUILT_IN, Graph, PRODUCTION, Project, Target};
+use crate::graph::{BUILT_IN, Graph, PRODUCTION, Project, Runner, Target};
 use crate::link::{Linked, link};
 use crate::source::Source;
-use crate::{SDK, ScriptError, wasm};
+use crate::{SDK, ScriptError, data, wasm};
 
 const PACKAGES: [(&str, &str); 2] = [("rookery", "index.ts"), ("rookery/testing", "testing.ts")];
 
-/// All files of one script together. The engine keeps them in a match's memory.
+/// All code of one script together. The engine keeps them in a match's memory.
 const SOURCE_BYTES_MAX: u64 = 4 << 20;
 
 /// The exports that declare a backend (`sdk/declarations.ts`).
@@ -69,12 +69,13 @@ impl Project {
             built_in: [&[("entry.js", entry)], SDK].concat(),
             entries: 1,
             packages,
-            runner: "a match",
+            runner: Runner::Match,
             // A package's build for workers does without the DOM, and that for browsers without Node.js.
             conditions: &["worker", "browser", "module"],
             environment: PRODUCTION,
             source_bytes_max: SOURCE_BYTES_MAX,
             wasm_bytes_max: wasm::BYTES_MAX,
+            data_bytes_max: data::BYTES_MAX,
         })?;
         let mut modules = link(&graph, str::to_owned)?;
         let warnings = crate::carry::prepare(&mut modules, script)?;
@@ -82,7 +83,7 @@ impl Project {
         let name = script
             .filter(|file| is_nameless(&graph, file))
             .map(|file| self.name_of(file));
-        let files = wasm::Taken::out_of(&mut modules, &mut self.files)?.files;
+        let mut files = wasm::Taken::out_of(&mut modules, &mut self.files)?.files;
         let facts = facts(&graph, &name.unwrap_or_default(), &warnings, !files.is_empty());
         if let Some(module) = modules
             .iter_mut()
@@ -90,6 +91,8 @@ impl Project {
         {
             module.code = facts;
         }
+        let sources = graph.modules.iter().map(|module| &module.source);
+        files.extend(sources.filter_map(|source| Some((data::name_in_bundle(&source.name), source.data.clone()?))));
         Ok(encode(&modules, &files))
     }
 }

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::files::{Files, ReadText, has_extension, is_installed, quoted};
+use crate::data::{self, DataType};
+use crate::files::{Files, ReadText, has_extension, is_installed, is_script, quoted, read_bytes, real};
 use crate::resolve::{Meaning, Resolver, Verb};
 use crate::source::{Cache, Source};
 use crate::strip::{ClassFields, Dropped, Format, How, Import};
-use crate::{ScriptError, wasm};
+use crate::{ScriptError, urls, wasm};
 
 /// How names of modules begin that are no files of the author.
 pub(crate) const BUILT_IN: &str = "rookery:";
@@ -33,30 +34,47 @@ pub struct Project {
     /// The warnings of [`Graph`] that came with the match logic, and the others of the page.
     pub(crate) said: BTreeSet<String>,
     pub(crate) page_warnings: Vec<String>,
+    pub(crate) page_assets: BTreeMap<String, PathBuf>,
 }
 
 /// What runs the modules.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Runner {
+    Match,
+    Page,
+}
+
+impl Runner {
+    fn in_words(self) -> &'static str {
+        match self {
+            Self::Match => "a match",
+            Self::Page => "a page",
+        }
+    }
+}
+
+/// What is built.
 pub(crate) struct Target<'a> {
     /// Texts, by their names without [`BUILT_IN`]. The first ones are the entries.
     pub(crate) built_in: Vec<(&'a str, &'a str)>,
     pub(crate) entries: usize,
     /// Which of them the author may import, and as what.
     pub(crate) packages: &'a [(&'a str, &'a str)],
-    /// For messages: "a match".
-    pub(crate) runner: &'static str,
+    pub(crate) runner: Runner,
     /// Those of `exports` that hold, besides the environment.
     pub(crate) conditions: &'static [&'static str],
     pub(crate) environment: &'static str,
-    /// All files together, and apart from that the WebAssembly in them.
+    /// All code together, and apart from that all WebAssembly and all data files.
     pub(crate) source_bytes_max: u64,
     pub(crate) wasm_bytes_max: u64,
+    pub(crate) data_bytes_max: u64,
 }
 
 /// The entries and all that they import, entries first.
 #[derive(Default)]
 pub(crate) struct Graph {
     pub(crate) modules: Vec<Module>,
-    /// Of options in a `tsconfig.json` that are not honoured.
+    /// Of options in a `tsconfig.json` that are not honoured, and of files that are named and missing.
     pub(crate) warnings: BTreeSet<String>,
 }
 
@@ -77,6 +95,7 @@ impl Project {
             page_environment: PRODUCTION,
             said: BTreeSet::new(),
             page_warnings: Vec::new(),
+            page_assets: BTreeMap::new(),
         }
     }
 
@@ -115,13 +134,15 @@ impl Project {
         let own_cache = Cache::new();
         with_deep_stack(|| {
             let mut walk = Walk {
-                resolver: Resolver::new(&mut self.files, conditions, target.runner),
+                resolver: Resolver::new(&mut self.files, conditions, target.runner.in_words()),
                 cache: self.cache.unwrap_or(&own_cache),
                 target,
                 graph: Graph::default(),
                 indices: BTreeMap::new(),
+                names: BTreeMap::new(),
                 bytes: 0,
                 wasm_bytes: 0,
+                data_bytes: 0,
             };
             walk.run().map(|()| walk.graph)
         })
@@ -146,8 +167,11 @@ struct Walk<'w> {
     target: &'w Target<'w>,
     graph: Graph,
     indices: BTreeMap<String, usize>,
+    /// By their real paths, so that a file is one module whichever links lead to it.
+    names: BTreeMap<PathBuf, String>,
     bytes: u64,
     wasm_bytes: u64,
+    data_bytes: u64,
 }
 
 impl Walk<'_> {
@@ -160,7 +184,12 @@ impl Walk<'_> {
             for import in &source.stripped.imports {
                 let imported = match (self.resolve(&source.name, import), &import.how) {
                     (Ok(name), _) => Ok(self.add(name, Some((index, import.at)))?),
-                    (Err(why), How::RequirePerhaps | How::Later(_)) => Err(format!("{why}{}", self.graph.chain(index))),
+                    (Err(why), How::RequirePerhaps | How::Later(_)) => {
+                        if !import.is_require() && import.specifier.starts_with('.') {
+                            self.warn(&source, import.at, &why);
+                        }
+                        Err(format!("{why}{}", self.graph.chain(index)))
+                    }
                     (Err(why), _) if wasm::file_of(&source.name).is_some() => {
                         let remedy =
                             "Import it by default, and give `WebAssembly.instantiate` that module and its imports";
@@ -173,6 +202,7 @@ impl Walk<'_> {
                 };
                 self.graph.modules[index].imported.push(imported);
             }
+            self.follow_urls(index, &source)?;
             let is_commonjs = matches!(source.stripped.format, Format::CommonJs | Format::Universal);
             if is_commonjs || source.stripped.imports.iter().any(Import::is_require) {
                 self.add(INTEROP.into(), None)?;
@@ -185,7 +215,7 @@ impl Walk<'_> {
             .iter()
             .map(|module| Arc::clone(&module.source))
             .collect();
-        self.graph.warnings = std::mem::take(&mut self.resolver.warnings);
+        self.graph.warnings.append(&mut self.resolver.warnings);
         for source in sources.iter().filter(|source| !source.stripped.dropped.is_empty()) {
             if let Some(option) = self.meaning(&source.name).keeps_imports {
                 source
@@ -198,6 +228,28 @@ impl Walk<'_> {
         Ok(())
     }
 
+    fn follow_urls(&mut self, index: usize, source: &Source) -> Result<(), ScriptError> {
+        for url in &source.stripped.urls {
+            let files = &mut *self.resolver.files;
+            match url.find(files, &source.name).map(|(path, _)| files.name(&path)) {
+                Ok(file) if self.target.runner == Runner::Page && urls::is_compiled(&file) => {
+                    self.add(file, Some((index, url.at)))?;
+                }
+                Ok(_) => {}
+                Err(why) => self.warn(source, url.at, &why),
+            }
+        }
+        Ok(())
+    }
+
+    /// Packages are full of code for other platforms that never runs, so they get no warning.
+    fn warn(&mut self, source: &Source, at: usize, why: &str) {
+        if !is_installed(&source.name) {
+            let place = crate::error::place(&source.name, &source.text, at);
+            self.graph.warnings.insert(format!("{place}: warning: {why}"));
+        }
+    }
+
     /// An import of which no value is used stays out, since it may name what cannot run here. That matters if nothing else runs its module.
     fn warn_of(&mut self, source: &Source, Dropped { import, is_of_types }: &Dropped, option: &str) {
         let Ok(name) = self.resolve(&source.name, import) else {
@@ -207,16 +259,14 @@ impl Walk<'_> {
             return;
         }
         let is_empty = |it: &Source| it.stripped.code.trim().is_empty() && it.stripped.imports.is_empty();
-        if !is_installed(&name) && self.read(&name).is_ok_and(|it| is_empty(&it)) {
+        if data::file_of(&name).is_some() || !is_installed(&name) && self.read(&name).is_ok_and(|it| is_empty(&it)) {
             return;
         }
-        let (place, specifier) = (
-            crate::error::place(&source.name, &source.text, import.at),
-            quoted(&import.specifier),
+        let specifier = quoted(&import.specifier);
+        let why = format!(
+            "no value of {specifier} is used, so it does not run, in spite of `{option}`. Write `import {specifier}` or `import type`"
         );
-        self.graph.warnings.insert(format!(
-            "{place}: warning: no value of {specifier} is used, so it does not run, in spite of `{option}`. Write `import {specifier}` or `import type`"
-        ));
+        self.warn(source, import.at, &why);
     }
 
     fn meaning(&mut self, name: &str) -> Meaning {
@@ -260,7 +310,19 @@ impl Walk<'_> {
         Ok(self.graph.modules.len() - 1)
     }
 
+    fn read_data(&mut self, file: &str, data_type: DataType) -> Result<Source, ScriptError> {
+        let path = self.resolver.files.path(file);
+        self.data_bytes += self.resolver.files.look_for(&path).map_or(0, |(_, len)| len);
+        if self.data_bytes > self.target.data_bytes_max {
+            return Err(ScriptError(data::too_much(file, self.target.data_bytes_max)));
+        }
+        data::source(self.resolver.files, &path, data_type, self.target.runner)
+    }
+
     fn read(&mut self, name: &str) -> Result<Arc<Source>, ScriptError> {
+        if let Some((file, data_type)) = data::file_of(name) {
+            return self.read_data(file, data_type).map(Arc::new);
+        }
         let fields = self.meaning(name).fields;
         let (files, target, of_wasm) = (&mut *self.resolver.files, self.target, wasm::file_of(name));
         let path = files.path(of_wasm.unwrap_or(name));
@@ -271,7 +333,7 @@ impl Walk<'_> {
         };
         let text = match of_wasm {
             Some(file) if len > target.wasm_bytes_max => return Err(wasm::too_much(file, target.wasm_bytes_max)),
-            Some(_) => wasm::read(&path).and_then(|bytes| wasm::as_javascript(name, &bytes)),
+            Some(_) => read_bytes(&path).and_then(|bytes| wasm::as_javascript(name, &bytes)),
             None if len > target.source_bytes_max + 2 * target.wasm_bytes_max => return Err(too_large()),
             None => files.read(&path),
         };
@@ -307,7 +369,7 @@ impl Walk<'_> {
         }
         if specifier.split(['/', ':']).next() == Some("rookery") {
             let packages: Vec<String> = packages.iter().map(|(package, _)| quoted(package)).collect();
-            let (runner, packages) = (self.target.runner, packages.join(" and "));
+            let (runner, packages) = (self.target.runner.in_words(), packages.join(" and "));
             return Err(format!(
                 "{specifier:?} cannot be imported here; {runner} has {packages}"
             ));
@@ -317,13 +379,26 @@ impl Walk<'_> {
         } else {
             Verb::Import
         };
-        let specifier = wasm::file_of(specifier).unwrap_or(specifier);
-        let file = self
+        let (specifier, data_type) = match specifier.strip_suffix(data::RAW) {
+            Some(specifier) => (specifier, import.data_type.or(Some(DataType::Text))),
+            None => (wasm::file_of(specifier).unwrap_or(specifier), import.data_type),
+        };
+        let Some(path) = self
             .resolver
-            .resolve(&self.resolver.files.path(from), specifier, verb)?;
-        Ok(file.map_or(EMPTY.into(), |file| {
-            wasm::name_for(self.resolver.files.name(&file), import)
-        }))
+            .resolve(&self.resolver.files.path(from), specifier, verb)?
+        else {
+            return Ok(EMPTY.into());
+        };
+        let file = self.resolver.files.name(&path);
+        let file = match self.indices.contains_key(&file) {
+            true => file,
+            false => self.names.entry(real(&path)).or_insert(file).clone(),
+        };
+        match data_type {
+            Some(data_type) => Ok(data_type.module_of(file)),
+            None if is_script(&path) || has_extension(&path, &["json", "wasm"]) => Ok(wasm::name_for(file, import)),
+            None => Err(data::advice(&file, specifier, matches!(import.how, How::Later(_)))),
+        }
     }
 }
 

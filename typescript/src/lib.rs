@@ -10,6 +10,7 @@
 mod backend_use;
 mod bundle;
 mod carry;
+mod data;
 mod error;
 mod facts;
 mod files;
@@ -20,6 +21,7 @@ mod resolve;
 mod sdk;
 mod source;
 mod strip;
+mod urls;
 mod wasm;
 
 #[cfg(test)]

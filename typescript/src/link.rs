@@ -62,7 +62,10 @@ pub fn to_javascript(name: &str, text: &str) -> Result<String, ScriptError> {
         .imports
         .iter()
         .map(|import| statement(&import.how, &quoted(&import.specifier), Clone::clone));
-    Ok(format!("{}\n{}", head.collect::<String>(), stripped.code))
+    let mut code = format!("{}\n{}", head.collect::<String>(), stripped.code);
+    let addresses: Vec<_> = stripped.urls.iter().map(|url| quoted(&url.literal)).collect();
+    crate::urls::define(&mut code, &addresses);
+    Ok(code)
 }
 
 /// A universal module that is only run, and of which nothing is imported, is expected to set its global.
@@ -262,7 +265,7 @@ impl Linker<'_> {
                 "{head}var $rookery_module; export function $rookery_load() {{ \
                  return $rookery.load($rookery_module ??= {{ exports: {{}} }}, function (exports, module) {{\n{code}}}); }}\n"
             ),
-            Format::Json => format!("\n{code}{}", self.properties(index)),
+            Format::Data => format!("\n{code}{}", self.properties(index)),
             Format::Module | Format::Universal => format!("{head}\n{code}"),
         }
     }
@@ -275,7 +278,7 @@ impl Linker<'_> {
         };
         let (binding, value) = match self.formats[imported] {
             Format::CommonJs => (format!("{{ $rookery_load as {local} }}"), format!("{local}()")),
-            Format::Json => (local.into(), local.into()),
+            Format::Data => (local.into(), local.into()),
             Format::Module | Format::Universal => (format!("* as {local}"), format!("$rookery.exportsOf({local})")),
         };
         *head += &format!("import {binding} from {}; ", self.address(&self.source(imported).name));

@@ -1,12 +1,15 @@
-//! The scripts of a web page, as modules that a browser loads from one directory.
+//! The scripts of a web page, as modules that a browser loads from one directory, and the files that they name.
 
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::files::quoted;
-use crate::graph::{Project, Target};
+use crate::files::{is_installed, parent, quoted, read_bytes};
+use crate::graph::{Project, Runner, Target};
 use crate::link::{Linked, link};
+use crate::urls::{self, FileUrl};
 use crate::{SDK, ScriptError};
 
 /// All files of a page together. The largest engines for games have a fifth of it.
@@ -14,6 +17,9 @@ const SOURCE_BYTES_MAX: u64 = 64 << 20;
 
 /// File systems take names of 255 bytes, and those in pnpm's store are long.
 const NAME_BYTES_MAX: usize = 200;
+
+/// What `new URL` would not read as part of a file's name.
+const IN_PATH: &AsciiSet = &CONTROLS.add(b'%').add(b'?').add(b'#').add(b'\\');
 
 impl Project {
     /// The name that a module has among the files of [`Project::page`].
@@ -24,6 +30,11 @@ impl Project {
     /// What the author should know about the last [`Project::page`], and was not told with the match logic.
     pub fn page_warnings(&self) -> &[String] {
         &self.page_warnings
+    }
+
+    /// The files that the last [`Project::page`] names as `new URL("file", import.meta.url)`, by their paths from its scripts.
+    pub fn page_assets(&self) -> &BTreeMap<String, PathBuf> {
+        &self.page_assets
     }
 
     /// Files by their names. Each of `entries` is the name of one of them, and the author's file that it runs and exports. `packages` has
@@ -46,14 +57,22 @@ impl Project {
             built_in: built_in.chain(packages.iter().chain(SDK).copied()).collect(),
             entries: entries.len(),
             packages: &imported.chain([("rookery", "index.ts")]).collect::<Vec<_>>(),
-            runner: "a page",
+            runner: Runner::Page,
             conditions: &["browser", "module"],
             environment: self.page_environment,
             source_bytes_max: SOURCE_BYTES_MAX,
             wasm_bytes_max: SOURCE_BYTES_MAX,
+            data_bytes_max: SOURCE_BYTES_MAX,
         })?;
         self.page_warnings = graph.warnings.difference(&self.said).cloned().collect();
-        let modules = link(&graph, |name| format!("./{}", file_name(name)))?;
+        let mut modules = link(&graph, |name| format!("./{}", file_name(name)))?;
+        let home = self.path(entries.first().map_or("", |(_, file)| file));
+        self.page_assets.clear();
+        for (linked, module) in modules.iter_mut().zip(&graph.modules) {
+            let urls = module.source.stripped.urls.iter();
+            let addresses = urls.map(|url| self.address_of(url, &linked.name, parent(&home)));
+            urls::define(&mut linked.code, &addresses.collect::<Result<Vec<_>, _>>()?);
+        }
         let files = modules
             .into_iter()
             .enumerate()
@@ -69,6 +88,34 @@ impl Project {
             );
         Ok(files.collect())
     }
+
+    /// Makes a file part of the page, and returns its address as a string of JavaScript. A file below `home` keeps its path, so that the
+    /// links within it hold. Another gets a hash in its name, which tells nothing of the project's directories.
+    fn address_of(&mut self, url: &FileUrl, module: &str, home: &Path) -> Result<String, ScriptError> {
+        let Ok((path, _)) = url.find(&mut self.files, module) else {
+            return Ok(quoted(&url.literal));
+        };
+        let (file, (_, query)) = (self.files.name(&path), url.parts());
+        if urls::is_compiled(&file) {
+            // The module's name stays a string of its own, which `rookery build` replaces.
+            return Ok(format!("\"./{}\" + {}", file_name(&file), quoted(query)));
+        }
+        let is_served = |name: &String| !is_installed(name) && !name.split('/').any(|part| part.starts_with('.'));
+        let name = match rookery_platform::paths::relative(home, &path).filter(is_served) {
+            Some(name) => name,
+            None => hashed_name(&path).map_err(|why| ScriptError(format!("{file} {why}")))?,
+        };
+        let address = format!("./{}{query}", utf8_percent_encode(&name, IN_PATH));
+        self.page_assets.insert(name, path);
+        Ok(quoted(&address))
+    }
+}
+
+fn hashed_name(path: &Path) -> Result<String, String> {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let name = name.trim_start_matches('.');
+    let (stem, ending) = name.split_at(name.rfind('.').unwrap_or(name.len()));
+    Ok(format!("{stem}-{:016x}{ending}", xxh3_64(&read_bytes(path)?)))
 }
 
 /// Another one for each module, which needs no escapes in a URL and is not hidden.

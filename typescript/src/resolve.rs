@@ -12,7 +12,7 @@ use std::rc::Rc;
 
 use self::json::Json;
 pub(crate) use self::tsconfig::Meaning;
-use crate::files::{Files, has_extension, is_installed, is_script, joined, parent, real};
+use crate::files::{Files, has_extension, is_installed, joined, parent, real};
 
 /// The modules of Node.js that have a name without `node:`.
 const NODE: &str = "assert async_hooks buffer child_process cluster console constants crypto dgram diagnostics_channel dns domain events \
@@ -88,12 +88,8 @@ impl<'f> Resolver<'f> {
                 "{name} is an addon for Node.js, which {} cannot load",
                 self.runner
             ))
-        } else if is_script(&file) || has_extension(&file, &["json", "wasm"]) {
-            Ok(Some(file))
         } else {
-            Err(format!(
-                "{name} cannot be imported, only .ts, .js, .json and .wasm files"
-            ))
+            Ok(Some(file))
         }
     }
 

@@ -24,6 +24,8 @@ pub(crate) struct Source {
     pub(crate) name: String,
     pub(crate) text: String,
     pub(crate) stripped: Stripped,
+    /// The content of a data file, if it goes beside the code.
+    pub(crate) data: Option<Vec<u8>>,
     fields: ClassFields,
     map: Option<InputMap>,
     for_engine: OnceLock<ForEngine>,
@@ -78,10 +80,24 @@ impl Source {
             fields,
             name: name.into(),
             text,
+            data: None,
             map: None,
             for_engine: OnceLock::new(),
             for_browser: OnceLock::new(),
         })
+    }
+
+    pub(crate) fn of_data(name: String, stripped: Stripped, data: Option<Vec<u8>>) -> Self {
+        Self {
+            name,
+            text: String::new(),
+            stripped,
+            data,
+            fields: ClassFields::Defined,
+            map: None,
+            for_engine: OnceLock::new(),
+            for_browser: OnceLock::new(),
+        }
     }
 
     /// `file` is where the text was read, if it was.

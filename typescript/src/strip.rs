@@ -21,13 +21,13 @@ use oxc_parser::{ParseOptions, Parser};
 use oxc_semantic::SemanticBuilder;
 use oxc_span::SourceType;
 use oxc_transformer::{TransformOptions, Transformer};
-use serde_json::value::RawValue;
 
 pub(crate) use self::imports::{Binding, Dropped, How, Import};
 use self::locale::LocaleCall;
 use self::scan::{Found, Scan};
 use crate::ScriptError;
-use crate::files::{has_extension, is_installed, quoted};
+use crate::files::{has_extension, is_installed};
+use crate::urls::FileUrl;
 
 /// The warnings of oxc's transformer about what is made right here: by `namespaces`, and as CommonJS. Any other is a fault.
 const MENDED: [&str; 3] = [
@@ -45,8 +45,8 @@ pub(crate) enum Format {
     CommonJs,
     /// One of the author's files that asks whether it runs as CommonJS, and sets a global if not.
     Universal,
-    /// Its code declares the constant `value`.
-    Json,
+    /// JSON, text or bytes. Its code declares the constant `value`.
+    Data,
 }
 
 /// What the fields of a TypeScript class become, by `useDefineForClassFields`.
@@ -65,6 +65,7 @@ pub(crate) struct Stripped {
     pub(crate) code: String,
     pub(crate) format: Format,
     pub(crate) imports: Vec<Import>,
+    pub(crate) urls: Vec<FileUrl>,
     /// Without those of `export *`. Of CommonJS, those that can be seen without running it.
     pub(crate) exports: BTreeSet<String>,
     /// The globals that it uses without asking whether they exist, each with an offset.
@@ -80,6 +81,24 @@ pub(crate) struct Stripped {
     pub(crate) places: Vec<[u32; 4]>,
 }
 
+impl Stripped {
+    pub(crate) fn of_data(code: String, exports: BTreeSet<String>) -> Self {
+        Self {
+            code,
+            format: Format::Data,
+            imports: Vec::new(),
+            urls: Vec::new(),
+            exports,
+            globals: BTreeMap::new(),
+            dropped: Vec::new(),
+            locale_calls: Vec::new(),
+            hidden: None,
+            deepest: (0, 0),
+            places: Vec::new(),
+        }
+    }
+}
+
 /// `environment` is the value of `process.env.NODE_ENV`.
 pub(crate) fn strip(
     name: &str,
@@ -87,9 +106,6 @@ pub(crate) fn strip(
     environment: &'static str,
     fields: ClassFields,
 ) -> Result<Stripped, ScriptError> {
-    if has_extension(name, &["json"]) {
-        return json(text).map_err(|error| ScriptError(format!("{name} is not JSON: {error}")));
-    }
     let placed = |(at, why): Fault| ScriptError::at(name, text, at, why);
     let deepest = depth::check(text).map_err(placed)?;
     let kind = SourceType::mjs().with_typescript(has_extension(name, &["ts", "mts", "cts"]));
@@ -104,23 +120,6 @@ pub(crate) fn strip(
         .or_else(as_commonjs)
         .map_err(placed)?;
     Ok(Stripped { deepest, ..stripped })
-}
-
-fn json(text: &str) -> serde_json::Result<Stripped> {
-    serde_json::from_str::<&RawValue>(text)?;
-    let fields = serde_json::from_str::<BTreeMap<String, &RawValue>>(text).unwrap_or_default();
-    Ok(Stripped {
-        code: format!("const value = JSON.parse({});\nexport default value;\n", quoted(text)),
-        format: Format::Json,
-        imports: Vec::new(),
-        exports: fields.into_keys().chain(["default".into()]).collect(),
-        globals: BTreeMap::new(),
-        dropped: Vec::new(),
-        locale_calls: Vec::new(),
-        hidden: None,
-        deepest: (0, 0),
-        places: Vec::new(),
-    })
 }
 
 fn check<'d>(mut diagnostics: impl Iterator<Item = &'d OxcDiagnostic>) -> Result<(), Fault> {
@@ -200,7 +199,7 @@ fn script(
     match (format, found.returns_at) {
         (Format::Module, Some(at)) => return Err((at, "`return` is outside of a function".into())),
         (Format::Module, None) => {}
-        (Format::CommonJs | Format::Universal | Format::Json, _) => {
+        (Format::CommonJs | Format::Universal | Format::Data, _) => {
             exports = found.assigned;
             found.tested.extend(["module", "exports"].map(String::from));
         }
@@ -225,6 +224,7 @@ fn script(
         code: written.code,
         format,
         imports,
+        urls: found.urls,
         exports,
         globals: found.globals,
         dropped,

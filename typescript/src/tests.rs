@@ -48,7 +48,7 @@ fn a_fault_is_named_with_its_place() {
             "match.ts:1:8: \"rookery:host.ts\" cannot be imported",
         ),
         ("import './a.css';", "match.ts:1:8: a.css cannot be imported"),
-        ("import './a.json';", "a.json is not JSON: "),
+        ("import './a.json';", "a.json:1:2: this is not JSON: "),
         ("import './lib/a.js';", "lib/a.js:1:"),
         ("\n@sealed class A {}", "match.ts:2:1: decorators are not supported"),
         (
@@ -63,7 +63,7 @@ fn a_fault_is_named_with_its_place() {
         ("\nreturn;", "match.ts:2:1: `return` is outside of a function"),
         ("import defer * as b from './b'; b;", "match.ts:1:1: `import defer`"),
         (
-            "import b from './b' with { type: 'text' }; b;",
+            "import b from './b' with { type: 'yaml' }; b;",
             "match.ts:1:28: the only attribute",
         ),
         (

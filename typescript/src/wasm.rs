@@ -1,26 +1,31 @@
 //! WebAssembly among a script's files. An imported `.wasm` becomes a module of JavaScript that has it in base64, as many packages have
-//! theirs. For a match, long base64 and the files that loaders fetch then move out of the code, so that its memory does not keep them.
+//! theirs. For a match, long base64 and the files that it fetches then move out of the code, so that its memory does not keep them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use wasmparser::{Parser, Payload};
 
-use crate::ScriptError;
-use crate::files::{Files, has_extension, joined, parent, quoted};
+use crate::data::{self, FROM_BASE64};
+use crate::files::{Files, has_extension, is_installed, is_script, quoted, read_bytes};
 use crate::graph::BUILT_IN;
 use crate::link::Linked;
 use crate::strip::{How, Import};
+use crate::{ScriptError, urls};
 
 /// Ends the name of a `.wasm` that is imported as a `WebAssembly.Module`.
 const AS_MODULE: &str = "?module";
 
 /// What `import *` gets of an instance. Compiled code reads a plain object faster than the namespace of a module.
 pub(crate) const EXPORTS: &str = "$rookery_instance";
+
+/// Ends the name of a file that holds the reason why `fetch` fails (`sdk/wasm-loading.ts`). Code that a match shares with its page may
+/// name files that the match never fetches, so these do not fail the build.
+const REFUSED: &str = "?refused";
 
 /// How a module begins, in base64.
 const MAGIC: &str = "AGFzbQE";
@@ -76,9 +81,8 @@ pub(crate) fn as_javascript(name: &str, bytes: &[u8]) -> Result<String, String> 
         }
     }
     let base64 = BASE64_STANDARD.encode(bytes);
-    let decoded = "Uint8Array.fromBase64?.(text) ?? Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0))";
     Ok(format!(
-        "{code}function bytes() {{\nconst text = \"{base64}\";\nreturn {decoded};\n}}\n"
+        "{code}function bytes() {{\nconst text = \"{base64}\";\nreturn {FROM_BASE64};\n}}\n"
     ))
 }
 
@@ -131,13 +135,22 @@ pub(crate) fn too_much(name: &str, bytes_max: u64) -> ScriptError {
 #[derive(Default)]
 pub(crate) struct Taken {
     pub(crate) files: Vec<(String, Vec<u8>)>,
+    /// The names of the files that can be fetched, as strings of JavaScript.
+    fetched: BTreeMap<PathBuf, String>,
     bytes: u64,
+    data_bytes: u64,
 }
 
 impl Taken {
     /// Changes code as the generator has printed it: strings have double quotes.
     pub(crate) fn out_of(modules: &mut [Linked], files: &mut Files) -> Result<Self, ScriptError> {
-        let mut taken = Self::default();
+        let imported = modules
+            .iter()
+            .filter_map(|module| module.source.as_ref()?.data.as_ref());
+        let mut taken = Self {
+            data_bytes: imported.map(|data| data.len() as u64).sum(),
+            ..Self::default()
+        };
         for module in modules.iter_mut().filter(|module| module.source.is_some()) {
             taken.take_embedded(module);
             taken.take_fetched(module, files)?;
@@ -147,7 +160,12 @@ impl Taken {
 
     /// Returns its name, as a string of JavaScript.
     fn add(&mut self, content: Vec<u8>) -> String {
-        let name = format!("{BUILT_IN}file/{}", self.files.len());
+        self.add_as("", content)
+    }
+
+    /// `ending` is a slash and a path, or [`REFUSED`].
+    fn add_as(&mut self, ending: &str, content: Vec<u8>) -> String {
+        let name = format!("{BUILT_IN}file/{}{ending}", self.files.len());
         self.files.push((name.clone(), content));
         quoted(&name)
     }
@@ -167,36 +185,52 @@ impl Taken {
         }
     }
 
-    fn take_fetched(&mut self, Linked { name, code, .. }: &mut Linked, files: &mut Files) -> Result<(), ScriptError> {
-        const BEFORE: &str = "new URL(\"";
-        const AFTER: &str = ".wasm\", import.meta.url)";
-        let ends: Vec<usize> = code.match_indices(AFTER).map(|(at, _)| at).collect();
-        let count = self.files.len();
-        for end in ends.into_iter().rev() {
-            let start = code[..end].rfind('"').map_or(0, |quote| quote + 1);
-            let path = joined(parent(&files.path(name)), &format!("{}.wasm", &code[start..end]));
-            let Some((_, len)) = files.look_for(&path).filter(|_| code[..start].ends_with(BEFORE)) else {
-                continue;
-            };
+    /// Adds a file for `fetch`, once. Returns its address, as a string of JavaScript.
+    fn add_file(&mut self, files: &Files, path: &Path, len: u64) -> Result<String, ScriptError> {
+        if let Some(address) = self.fetched.get(path) {
+            return Ok(address.clone());
+        }
+        let file = files.name(path);
+        if has_extension(path, &["wasm"]) {
             self.bytes += len;
             if self.bytes > BYTES_MAX {
-                return Err(too_much(&files.name(&path), BYTES_MAX));
+                return Err(too_much(&file, BYTES_MAX));
             }
-            let content = read(&path).map_err(|why| ScriptError(format!("{} {why}", files.name(&path))))?;
-            let address = format!("{})", self.add(content));
-            code.replace_range(start - 1..end + AFTER.len(), &address);
+        } else if self.data_bytes + len > data::BYTES_MAX {
+            return Ok(self.add_as(REFUSED, data::too_much(&file, data::BYTES_MAX).into()));
+        } else {
+            self.data_bytes += len;
         }
+        let content = read_bytes(path).map_err(|why| ScriptError(format!("{file} {why}")))?;
+        let address = self.add_as(&format!("/{file}"), content);
+        self.fetched.insert(path.into(), address.clone());
+        Ok(address)
+    }
+
+    fn take_fetched(
+        &mut self,
+        Linked { name, code, source, .. }: &mut Linked,
+        files: &mut Files,
+    ) -> Result<(), ScriptError> {
+        let (mut addresses, mut names_wasm) = (Vec::new(), false);
+        for url in source.iter().flat_map(|source| &source.stripped.urls) {
+            addresses.push(match url.find(files, name) {
+                // A package names scripts for its workers, which a match does not have.
+                Ok((path, len)) if !(is_installed(name) && is_script(&path)) => {
+                    names_wasm |= has_extension(&path, &["wasm"]);
+                    self.add_file(files, &path, len)?
+                }
+                Err(why) if !is_installed(name) => self.add_as(REFUSED, why.into()),
+                Ok(_) | Err(_) => quoted(&url.literal),
+            });
+        }
+        urls::define(code, &addresses);
         // Emscripten before 4.0 fetches its file only in a browser, and packages do without threads only in one that is not isolated.
-        let is_loader = self.files.len() > count && code.contains("wasmBinary");
+        let is_loader = names_wasm && code.contains("wasmBinary");
         let chooses_build = code.contains("window.crossOriginIsolated") && code.contains("WebAssembly.validate");
         if (is_loader || chooses_build) && code.contains("typeof window") {
             code.insert_str(0, "var window = {}; ");
         }
         Ok(())
     }
-}
-
-/// The error continues a sentence that begins with the file's name.
-pub(crate) fn read(path: &Path) -> Result<Vec<u8>, String> {
-    std::fs::read(path).map_err(|error| format!("cannot be read: {error}"))
 }

@@ -24,10 +24,10 @@ use self::mock_backends::MockBackends;
 /// What the match logic of a project may be called.
 const ENTRIES: [&str; 2] = ["match.ts", "match.js"];
 
-/// For the top level of a script. It leaves a match half of its memory.
+/// For the top level of a script. It leaves a match a quarter of its memory, and holds a `Set` of all English words.
 const EVALUATION: Budget = Budget {
     cpu: Duration::from_secs(5),
-    memory_bytes: 32 << 20,
+    memory_bytes: 48 << 20,
 };
 
 /// For all tests together.

@@ -9,6 +9,7 @@ use oxc_ast::ast::{
 use oxc_span::GetSpan;
 
 use super::Fault;
+use crate::data::DataType;
 
 #[derive(Debug)]
 pub(crate) struct Import {
@@ -16,6 +17,7 @@ pub(crate) struct Import {
     /// The offset of the specifier in the file.
     pub(crate) at: usize,
     pub(crate) how: How,
+    pub(crate) data_type: Option<DataType>,
 }
 
 #[derive(Debug)]
@@ -56,6 +58,7 @@ impl Import {
             specifier: source.value.to_string(),
             at: source.span.start as usize,
             how,
+            data_type: None,
         }
     }
 
@@ -154,11 +157,14 @@ pub(super) fn take(program: &mut Program<'_>) -> Result<(Vec<Import>, BTreeSet<S
             }
             _ => continue,
         };
-        attributes.as_deref().map_or(Ok(()), check_attributes)?;
+        let data_type = attributes.as_deref().map_or(Ok(None), type_in)?;
         if let How::Export(bindings) = &how {
             exports.extend(bindings.iter().map(|binding| binding.ours.clone()));
         }
-        imports.push(Import::new(source, how));
+        imports.push(Import {
+            data_type,
+            ..Import::new(source, how)
+        });
     }
     program.body.retain(|statement| match statement {
         Statement::ImportDeclaration(_) | Statement::ExportFromDeclaration(_) | Statement::ExportAllDeclaration(_) => {
@@ -170,13 +176,10 @@ pub(super) fn take(program: &mut Program<'_>) -> Result<(Vec<Import>, BTreeSet<S
     Ok((imports, exports))
 }
 
-/// A file of JSON becomes a module like any other, so that attribute is dropped. Others would change what is imported.
-fn check_attributes(clause: &WithClause<'_>) -> Result<(), Fault> {
-    match clause.with_entries.iter().find(|entry| entry.value.value != "json") {
-        Some(entry) => Err((
-            entry.span.start as usize,
-            "the only attribute of an import is `type: \"json\"`".into(),
-        )),
-        None => Ok(()),
-    }
+fn type_in(clause: &WithClause<'_>) -> Result<Option<DataType>, Fault> {
+    clause.with_entries.iter().try_fold(None, |_, entry| {
+        let why = r#"the only attribute of an import is `type`, with "json", "text" or "bytes""#;
+        let named = DataType::named(&entry.value.value);
+        named.map(Some).ok_or_else(|| (entry.span.start as usize, why.into()))
+    })
 }

@@ -6,8 +6,8 @@ use oxc_allocator::Allocator;
 use oxc_ast::ast::{
     AccessorProperty, Argument, ArrowFunctionExpression, AssignmentExpression, AssignmentTargetPropertyIdentifier,
     BinaryOperator, CallExpression, Class, ConditionalExpression, Decorator, Expression, Function, IdentifierReference,
-    IfStatement, LogicalExpression, LogicalOperator, MemberExpression, Program, ReturnStatement, Statement,
-    UnaryExpression, UnaryOperator, WithStatement,
+    IfStatement, LogicalExpression, LogicalOperator, MemberExpression, NewExpression, Program, ReturnStatement,
+    Statement, UnaryExpression, UnaryOperator, WithStatement,
 };
 use oxc_ast::builder::AstBuilder;
 use oxc_ast_visit::{Visit, VisitMut, walk, walk_mut};
@@ -17,6 +17,8 @@ use oxc_span::GetSpan;
 use super::Fault;
 use super::imports::{How, Import};
 use super::namespaces::Members;
+use crate::data::DataType;
+use crate::urls::{self, FileUrl};
 
 /// What oxc would pass on, and the engine refuse without a line of the author's file.
 pub(super) fn refuse_unsupported(program: &Program<'_>) -> Result<(), Fault> {
@@ -57,6 +59,7 @@ impl<'a> Visit<'a> for Refusals {
 pub(super) struct Found {
     /// `require` and `import()` of a literal.
     pub(super) imports: Vec<Import>,
+    pub(super) urls: Vec<FileUrl>,
     /// Names that nothing in the file declares, with the offset of their first use.
     pub(super) globals: BTreeMap<String, usize>,
     /// Those of them that `typeof` is asked about.
@@ -96,18 +99,32 @@ fn constant(test: &Expression<'_>) -> Option<bool> {
     }
 }
 
-/// A string, or a template without substitutions, as an import.
-fn import_of(specifier: &Expression<'_>, how: How) -> Option<Import> {
-    let text = match specifier {
-        Expression::StringLiteral(text) => text.value,
-        Expression::TemplateLiteral(template) => template.single_quasi()?,
-        _ => return None,
-    };
+/// The text of a string, or of a template without substitutions.
+fn literal(expression: &Expression<'_>) -> Option<String> {
+    match expression {
+        Expression::StringLiteral(text) => Some(text.value.to_string()),
+        Expression::TemplateLiteral(template) => Some(template.single_quasi()?.to_string()),
+        _ => None,
+    }
+}
+
+fn import_of(specifier: &Expression<'_>, how: How, options: Option<&Expression<'_>>) -> Option<Import> {
+    let attributes = options.and_then(|options| property(options, "with").or(property(options, "assert")));
     Some(Import {
-        specifier: text.to_string(),
+        specifier: literal(specifier)?,
         at: specifier.span().start as usize,
         how,
+        data_type: attributes.and_then(|attributes| DataType::named(&literal(property(attributes, "type")?)?)),
     })
+}
+
+/// The value of a key in an object literal.
+fn property<'e, 'a>(object: &'e Expression<'a>, key: &str) -> Option<&'e Expression<'a>> {
+    let Expression::ObjectExpression(object) = object.without_parentheses() else {
+        return None;
+    };
+    let mut properties = object.properties.iter().filter_map(|one| one.as_property());
+    Some(&properties.find(|one| one.key.is_specific_static_name(key))?.value)
 }
 
 impl Scan<'_, '_> {
@@ -170,12 +187,29 @@ impl<'a> VisitMut<'a> for Scan<'a, '_> {
             *it = Expression::new_identifier(span, "globalThis", &ast);
         } else if let Expression::ImportExpression(import) = it
             && let function = format!("$rookery_import{}", self.found.imports.len())
-            && let Some(import) = import_of(&import.source, How::Later(function.clone()))
+            && let Some(import) = import_of(&import.source, How::Later(function.clone()), import.options.as_ref())
         {
             self.found.imports.push(import);
             *it = Expression::new_identifier(span, self.allocator.alloc_str(&format!("{function}()")), &ast);
         } else {
             walk_mut::walk_expression(self, it);
+        }
+    }
+
+    fn visit_new_expression(&mut self, it: &mut NewExpression<'a>) {
+        walk_mut::walk_new_expression(self, it);
+        if self.is_path(&it.callee, &["URL"])
+            && let [address, Argument::StaticMemberExpression(base)] = &mut it.arguments[..]
+            && matches!(base.object.without_parentheses(), Expression::ImportMeta(_))
+            && base.property.name == "url"
+            && let Some(address) = address.as_expression_mut()
+            && let Some(url) = literal(address).and_then(|text| FileUrl::new(text, address.span().start as usize))
+        {
+            let call = self
+                .allocator
+                .alloc_str(&format!("{}({})", urls::FUNCTION, self.found.urls.len()));
+            *address = Expression::new_identifier(address.span(), call, &AstBuilder::new(self.allocator));
+            self.found.urls.push(url);
         }
     }
 
@@ -214,7 +248,7 @@ impl<'a> VisitMut<'a> for Scan<'a, '_> {
                 };
                 let import = specifier
                     .as_expression()
-                    .and_then(|specifier| import_of(specifier, how));
+                    .and_then(|specifier| import_of(specifier, how, None));
                 self.found.imports.extend(import);
             }
             [object, Argument::StringLiteral(name), _]

@@ -17,7 +17,9 @@ macro_rules! program {
     ($($name:literal),*) => { &[$(($name, include_str!(concat!("../../../../typescript/load/", $name, ".ts")))),*] };
 }
 
-const PROGRAM: &[(&str, &str)] = program!("account", "bot", "crowd", "faults", "owners", "socket", "tally");
+const PROGRAM: &[(&str, &str)] = program!(
+    "account", "bot", "crowd", "faults", "files", "owners", "socket", "tally"
+);
 
 /// The file that Node.js is started with.
 const MAIN: &str = "crowd.js";
@@ -75,7 +77,14 @@ impl BotScript {
             (BOT.to_owned(), self.file.clone()),
             (CLIENT.to_owned(), "rookery:@rookery/client".to_owned()),
         ];
-        let files = sources(&self.root).page(&entries, &packages)?;
+        let mut project = sources(&self.root);
+        let files = project.page(&entries, &packages)?;
+        for (name, path) in project.page_assets() {
+            let bytes = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+            for folder in ["own", "shared"] {
+                write(&out.join(folder).join(name), &bytes)?;
+            }
+        }
         let folders: Vec<_> = files.iter().map(|(name, text)| (name, folder_of(name, text))).collect();
         for ((name, text), (_, folder)) in files.iter().zip(&folders) {
             let (code, map) = text.rsplit_once(MAP_MARK).unwrap_or((text, ""));

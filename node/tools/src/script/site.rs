@@ -30,6 +30,8 @@ pub struct Site {
     dir: PathBuf,
     /// What differs from the files there.
     made: BTreeMap<String, String>,
+    /// The files that scripts name, wherever they are.
+    assets: BTreeMap<String, PathBuf>,
 }
 
 impl Site {
@@ -73,17 +75,21 @@ impl Site {
             INDEX.into(),
             index.replace("main.ts\"", "main.js\"").replace("main.ts'", "main.js'"),
         );
-        Ok(Self { dir, made })
+        let assets = sources.page_assets().clone();
+        Ok(Self { dir, made, assets })
     }
 
     pub fn has_bot(&self) -> bool {
         self.made.contains_key(&format!("{BOT}.js"))
     }
 
-    /// A file by its path in a URL, without escapes and the first `/`. Nothing that is hidden or outside is found.
+    /// A file by its path in a URL, without escapes and the first `/`. Nothing that is hidden or outside is found, unless a script names it.
     pub fn read(&self, path: &str) -> Option<Vec<u8>> {
         if let Some(text) = self.made.get(path) {
             return Some(text.clone().into_bytes());
+        }
+        if let Some(file) = self.assets.get(path) {
+            return std::fs::read(file).ok();
         }
         let is_hidden = path.split('/').any(|part| part.starts_with('.'));
         std::fs::read(rookery_platform::paths::below(&self.dir, path).filter(|_| !is_hidden)?).ok()

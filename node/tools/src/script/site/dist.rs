@@ -70,6 +70,11 @@ pub(super) fn write_site(site: &Site, out: &Path, sources: Sources) -> anyhow::R
         write(&out.join(&file), read(&file)?)?;
         written.insert(file);
     }
+    for file in site.assets.keys() {
+        if written.insert(file.clone()) {
+            write(&out.join(file), read(file)?)?;
+        }
+    }
     // Documents come last: a node may be serving the folder.
     for (file, bytes) in files
         .into_iter()

@@ -1,0 +1,67 @@
+//! Files that code names as `new URL("file", import.meta.url)`. `strip` puts a call in the place of each literal, and a build defines the
+//! function, with the addresses that the files have in a page or in a match.
+
+use std::path::PathBuf;
+
+use percent_encoding::percent_decode_str;
+
+use crate::files::{Files, has_extension, is_installed, joined, parent, real};
+
+/// Takes the index of a [`FileUrl`] among those of its module.
+pub(crate) const FUNCTION: &str = "$rookery_url";
+
+#[derive(Debug)]
+pub(crate) struct FileUrl {
+    pub(crate) literal: String,
+    /// The offset of the literal in the module's file.
+    pub(crate) at: usize,
+}
+
+impl FileUrl {
+    /// None for a directory, and for an address that is not relative.
+    pub(crate) fn new(literal: String, at: usize) -> Option<Self> {
+        let url = Self { literal, at };
+        let (path, _) = url.parts();
+        let is_dir = matches!(path.rsplit('/').next(), Some("" | "." | ".."));
+        (!is_dir && !path.starts_with('/') && !path.contains(':')).then_some(url)
+    }
+
+    /// The path, and the query and fragment.
+    pub(crate) fn parts(&self) -> (&str, &str) {
+        self.literal
+            .split_at(self.literal.find(['?', '#']).unwrap_or(self.literal.len()))
+    }
+
+    /// The file and its size. A package cannot name the author's files, which a page would make public.
+    pub(crate) fn find(&self, files: &mut Files, module: &str) -> Result<(PathBuf, u64), String> {
+        let relative = percent_decode_str(self.parts().0)
+            .decode_utf8_lossy()
+            .replace('\\', "/");
+        let from = files.path(module);
+        let paths = [&from, &real(&from)].map(|from| joined(parent(from), &relative));
+        for path in &paths {
+            if let Some((_, len)) = files.look_for(path)
+                && (!is_installed(module) || is_installed(&files.name(&real(path))))
+            {
+                return Ok((path.clone(), len));
+            }
+        }
+        Err(format!("there is no file {}", files.name(&paths[0])))
+    }
+}
+
+/// Whether a page gets this file as a module, for a worker. No browser runs TypeScript.
+pub(crate) fn is_compiled(file: &str) -> bool {
+    has_extension(file, &["ts", "mts"]) && !is_installed(file)
+}
+
+/// Defines [`FUNCTION`] in the first line of linked code. The addresses are strings of JavaScript.
+pub(crate) fn define(code: &mut String, addresses: &[String]) {
+    if !addresses.is_empty() {
+        let addresses = addresses.join(", ");
+        code.insert_str(
+            0,
+            &format!("function {FUNCTION}(index) {{ return [{addresses}][index]; }} "),
+        );
+    }
+}
