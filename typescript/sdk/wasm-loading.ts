@@ -43,6 +43,20 @@ export function embedded(name: string): string {
   return engine.wasm.file(name, true) as string;
 }
 
+/** The addresses of the files that Emscripten's loaders have named, by their bare names. */
+const beside = new Map<string, string>();
+
+/** Stands where a loader had the name of its file (src/glue.rs). `fetch` then serves that file, wherever `locateFile` says it is. */
+export function located(name: string, address: string): string {
+  beside.set(name, address);
+  return name;
+}
+
+function addressOf(url: string): string {
+  if (/^(data|rookery):/.test(url)) return url;
+  return beside.get(url.replace(/[?#].*/, "").replace(/^.*\//, "")) ?? url;
+}
+
 /** Only what loaders do with the address of their file. */
 export class URL {
   readonly href: string;
@@ -109,7 +123,7 @@ function typeOf(url: string): string {
 
 export async function fetch(address: unknown): Promise<Response> {
   mustBeOpen();
-  const url = String(address);
+  const url = addressOf(String(address));
   const data = /^data:[^,]*;base64,/.exec(url.slice(0, 100))?.[0];
   const bytes = data ? Uint8Array.fromBase64(url.slice(data.length)) : engine.wasm.file(url, false);
   if (bytes && url.endsWith("?refused")) throw new TypeError(engine.decode(bytes as Uint8Array));

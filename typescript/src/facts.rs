@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 use crate::backend_use::{awaits, uses_backend};
 use crate::error::place;
 use crate::files::is_installed;
+use crate::glue::is_glue;
 use crate::graph::{BUILT_IN, Graph};
 
 const NODE_GLOBALS: [&str; 5] = ["Buffer", "__dirname", "__filename", "process", "setImmediate"];
@@ -29,9 +30,10 @@ pub(crate) fn facts(graph: &Graph, own_name: &str, warnings: &[String], has_wasm
         for (at, [call, locale, options]) in source.stripped.locale_calls.iter().take(LOCALE_CALLS_MAX) {
             locale_calls.push(json!([place(name, &source.text, *at), package, call, locale, options]));
         }
+        let is_authors = !is_installed(name) && !is_glue(name, &source.stripped.code);
         for (global, at) in &source.stripped.globals {
-            // Packages are full of code for other platforms that never runs, so they get no warning.
-            if !is_installed(name) {
+            // Packages and glue are full of code for other platforms that never runs, so they get no warning.
+            if is_authors {
                 globals
                     .entry(global)
                     .or_insert_with(|| place(name, &source.text, *at).into());

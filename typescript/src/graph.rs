@@ -9,7 +9,7 @@ use crate::files::{Files, ReadText, has_extension, is_installed, is_script, quot
 use crate::resolve::{Meaning, Resolver, Verb};
 use crate::source::{Cache, Source};
 use crate::strip::{ClassFields, Dropped, Format, How, Import};
-use crate::{ScriptError, urls, wasm};
+use crate::{ScriptError, glue, urls, wasm};
 
 /// How names of modules begin that are no files of the author.
 pub(crate) const BUILT_IN: &str = "rookery:";
@@ -335,11 +335,13 @@ impl Walk<'_> {
             Some(file) if len > target.wasm_bytes_max => return Err(wasm::too_much(file, target.wasm_bytes_max)),
             Some(_) => read_bytes(&path).and_then(|bytes| wasm::as_javascript(name, &bytes)),
             None if len > target.source_bytes_max + 2 * target.wasm_bytes_max => return Err(too_large()),
-            None => files.read(&path),
+            None => files
+                .read(&path)
+                .and_then(|text| glue::without_fs(text, |file| wasm::bytes_beside(files, &path, file))),
         };
         let text = text.map_err(|why| ScriptError(format!("{} {why}", of_wasm.unwrap_or(name))))?;
         let embedded = wasm::embedded_len(&text);
-        self.bytes += of_wasm.map_or(len, |_| text.len() as u64).saturating_sub(embedded);
+        self.bytes += text.len() as u64 - embedded;
         self.wasm_bytes += embedded * 3 / 4;
         if self.bytes > target.source_bytes_max {
             return Err(too_large());

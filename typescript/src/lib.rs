@@ -14,6 +14,7 @@ mod data;
 mod error;
 mod facts;
 mod files;
+mod glue;
 mod graph;
 mod link;
 mod page;

@@ -11,11 +11,11 @@ use base64::prelude::BASE64_STANDARD;
 use wasmparser::{Parser, Payload};
 
 use crate::data::{self, FROM_BASE64};
-use crate::files::{Files, has_extension, is_installed, is_script, quoted, read_bytes};
+use crate::files::{Files, has_extension, is_installed, is_script, parent, quoted, read_bytes};
 use crate::graph::BUILT_IN;
 use crate::link::Linked;
 use crate::strip::{How, Import};
-use crate::{ScriptError, urls};
+use crate::{ScriptError, glue, urls};
 
 /// Ends the name of a `.wasm` that is imported as a `WebAssembly.Module`.
 const AS_MODULE: &str = "?module";
@@ -83,6 +83,18 @@ pub(crate) fn as_javascript(name: &str, bytes: &[u8]) -> Result<String, String> 
     let base64 = BASE64_STANDARD.encode(bytes);
     Ok(format!(
         "{code}function bytes() {{\nconst text = \"{base64}\";\nreturn {FROM_BASE64};\n}}\n"
+    ))
+}
+
+/// An expression for the bytes of the `.wasm` beside a script. The error continues a sentence that begins with the script's name.
+pub(crate) fn bytes_beside(files: &mut Files, script: &Path, file: &str) -> Result<String, String> {
+    let path = parent(script).join(file);
+    // So that a change of the file is noticed.
+    files.look_for(&path);
+    let bytes = read_bytes(&path).map_err(|why| format!("loads {file}, which {why}"))?;
+    Ok(format!(
+        "((text) => {FROM_BASE64})(\"{}\")",
+        BASE64_STANDARD.encode(bytes)
     ))
 }
 
@@ -155,6 +167,14 @@ impl Taken {
             taken.take_embedded(module);
             taken.take_fetched(module, files)?;
         }
+        for module in modules.iter_mut().filter(|module| module.source.is_some()) {
+            let dir = parent(&files.path(&module.name)).to_owned();
+            glue::adapt(module, |file| {
+                let path = dir.join(file);
+                let found = files.look_for(&path);
+                found.map(|(_, len)| taken.add_located(files, &path, len)).transpose()
+            })?;
+        }
         Ok(taken)
     }
 
@@ -207,30 +227,29 @@ impl Taken {
         Ok(address)
     }
 
+    /// Adds the file that a loader names. The script may give it the bytes instead, so a file beyond the limit fails only its `fetch`.
+    fn add_located(&mut self, files: &Files, path: &Path, len: u64) -> Result<String, ScriptError> {
+        match self.bytes + len > BYTES_MAX && !self.fetched.contains_key(path) {
+            true => Ok(self.add_as(REFUSED, too_much(&files.name(path), BYTES_MAX).0.into())),
+            false => self.add_file(files, path, len),
+        }
+    }
+
     fn take_fetched(
         &mut self,
         Linked { name, code, source, .. }: &mut Linked,
         files: &mut Files,
     ) -> Result<(), ScriptError> {
-        let (mut addresses, mut names_wasm) = (Vec::new(), false);
+        let mut addresses = Vec::new();
         for url in source.iter().flat_map(|source| &source.stripped.urls) {
             addresses.push(match url.find(files, name) {
                 // A package names scripts for its workers, which a match does not have.
-                Ok((path, len)) if !(is_installed(name) && is_script(&path)) => {
-                    names_wasm |= has_extension(&path, &["wasm"]);
-                    self.add_file(files, &path, len)?
-                }
+                Ok((path, len)) if !(is_installed(name) && is_script(&path)) => self.add_file(files, &path, len)?,
                 Err(why) if !is_installed(name) => self.add_as(REFUSED, why.into()),
                 Ok(_) | Err(_) => quoted(&url.literal),
             });
         }
         urls::define(code, &addresses);
-        // Emscripten before 4.0 fetches its file only in a browser, and packages do without threads only in one that is not isolated.
-        let is_loader = names_wasm && code.contains("wasmBinary");
-        let chooses_build = code.contains("window.crossOriginIsolated") && code.contains("WebAssembly.validate");
-        if (is_loader || chooses_build) && code.contains("typeof window") {
-            code.insert_str(0, "var window = {}; ");
-        }
         Ok(())
     }
 }

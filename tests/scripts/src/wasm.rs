@@ -1,5 +1,7 @@
 //! WebAssembly in a script. `rookery_wasm_packages` has the tests of rewritten code, and `scripts/checks/games packages` plays real packages.
 
+mod tools;
+
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use parking_lot::Mutex;
 use rookery_script::Cache;
@@ -190,6 +192,10 @@ fn what_cannot_run_fails_the_build_with_its_owner_and_the_reason() {
         (
             "import { spin } from './probe.wasm'; spin();",
             "is there a loop without an end?",
+        ),
+        (
+            "new WebAssembly.Tag({ parameters: [] });",
+            "of match.ts uses the exceptions of WebAssembly",
         ),
         ("import { gone } from './probe.wasm'; gone();", "has no export `gone`"),
         (

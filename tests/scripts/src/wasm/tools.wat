@@ -1,0 +1,23 @@
+;; What wasm-bindgen and Emscripten need: references, a table that JavaScript adds functions to, and calls that the glue guards.
+(module
+  (import "env" "guarded" (func $guarded (param externref) (result externref)))
+  (import "env" "invoke_ii" (func $invoke (param i32 i32) (result i32)))
+  (import "env" "longjmp" (func $longjmp))
+  (memory 1)
+  (table $functions (export "functions") 3 funcref)
+  (table $values (export "values") 2 100 externref)
+  (elem (table $functions) (i32.const 0) func $jump $keep $inner)
+  (func $keep (export "keep") (param i32 externref) (table.set $values (local.get 0) (local.get 1)))
+  (func (export "kept") (param i32) (result externref i32) (local externref)
+    (local.tee 1 (table.get $values (local.get 0))) (ref.is_null (local.get 1)))
+  (func (export "grow") (param externref i32) (result i32 i32) (table.grow $values (local.get 0) (local.get 1)) (table.size $values))
+  (func (export "fill") (param i32 externref i32) (table.fill $values (local.get 0) (local.get 1) (local.get 2)))
+  (func (export "copy") (param i32 i32 i32) (table.copy $values $values (local.get 0) (local.get 1) (local.get 2)))
+  ;; Calls `keep` with a number in place of a reference.
+  (func (export "forge") (param i32) (call_indirect $functions (param i32 i32) (i32.const 0) (local.get 0) (i32.const 1)))
+  (func $indirect (export "indirect") (param i32 i32) (result i32) (call_indirect $functions (param i32) (result i32) (local.get 1) (local.get 0)))
+  (func (export "call") (param externref) (result externref) (call $guarded (local.get 0)))
+  (func (export "insist") (param externref) (drop (call $guarded (local.get 0))) unreachable)
+  (func $inner (param i32) (result i32) (if (local.get 0) (then (call $longjmp) (loop (br 0)))) (i32.const 5))
+  (func $jump (param i32) (result i32) (i32.div_u (i32.const 35) (call $indirect (i32.const 2) (local.get 0))))
+  (func (export "attempt") (param i32 i32) (result i32) (i32.add (call $invoke (local.get 0) (local.get 1)) (i32.const 100))))

@@ -1,0 +1,94 @@
+//! Recognises the *glue*, the JavaScript that wasm-bindgen and Emscripten write beside a module, and adapts its loader to a match.
+//!
+//! Invariant: no change here moves code to another line.
+
+use crate::files::quoted;
+use crate::link::Linked;
+
+/// Begins the code of glue, whose exceptions are not the author's (`engine/sources.c`).
+const MARK: &str = "/*glue*/";
+
+/// Whether a tool has written this file.
+pub(crate) fn is_glue(name: &str, code: &str) -> bool {
+    is_of_emscripten(code) || is_of_wasm_bindgen(code) || is_snippet(name)
+}
+
+/// The loader's messages outlast minification.
+fn is_of_emscripten(code: &str) -> bool {
+    code.contains("sync fetching of the wasm failed") || code.contains("failed to asynchronously prepare wasm")
+}
+
+fn is_of_wasm_bindgen(code: &str) -> bool {
+    code.contains("__wbindgen_") && code.contains("__wbg_")
+}
+
+/// wasm-bindgen puts a crate's own JavaScript into `snippets/<crate>-<hash>`.
+fn is_snippet(name: &str) -> bool {
+    let folder = name.split('/').skip_while(|part| *part != "snippets").nth(1);
+    let hash = folder.and_then(|folder| folder.rsplit('-').next());
+    hash.is_some_and(|hash| hash.len() == 16 && hash.bytes().all(|digit| digit.is_ascii_hexdigit()))
+}
+
+/// Changes code as the generator has printed it: strings have double quotes. `address` takes the name of a `.wasm` beside the module, and
+/// returns an expression that `fetch` takes for it, if there is such a file.
+pub(crate) fn adapt<E>(
+    Linked { name, code, .. }: &mut Linked,
+    address: impl FnMut(&str) -> Result<Option<String>, E>,
+) -> Result<(), E> {
+    let is_loader = is_of_emscripten(code);
+    if is_loader {
+        locate_files(code, address)?;
+        // Without `-O` a timer reports slow downloads if there are timers. The top level has none.
+        for (test, answer) in [
+            ("typeof setInterval", "typeof undefined"),
+            ("&& globalThis.setInterval", "&& false"),
+            ("!!globalThis.window", "true"),
+            ("(globalThis.window || ", "(window || "),
+        ] {
+            *code = code.replace(test, answer);
+        }
+    }
+    // Emscripten fetches its file only in a browser, and packages do without threads only in one that is not isolated.
+    let chooses_build = code.contains("window.crossOriginIsolated") && code.contains("WebAssembly.validate");
+    if is_loader || chooses_build && code.contains("typeof window") {
+        code.insert_str(0, "var window = {}; ");
+    }
+    if is_glue(name, code) {
+        code.insert_str(0, MARK);
+    }
+    Ok(())
+}
+
+/// Emscripten's loader passes its file's bare name to `locateFile`, and fetches whatever that returns. `sdk/wasm-loading.ts` is told which
+/// file the name means.
+fn locate_files<E>(code: &mut String, mut address: impl FnMut(&str) -> Result<Option<String>, E>) -> Result<(), E> {
+    const END: &str = ".wasm\"";
+    let ends: Vec<usize> = code.match_indices(END).map(|(at, _)| at + END.len()).collect();
+    for end in ends.into_iter().rev() {
+        let Some(start) = code[..end - 1].rfind('"') else {
+            continue;
+        };
+        let (before, file) = (&code[..start], &code[start + 1..end - 1]);
+        let is_value = ["(", "= ", "+ ", "return "].iter().any(|sign| before.ends_with(sign));
+        if is_value
+            && !file.contains(['/', '\n'])
+            && let Some(address) = address(file)?
+        {
+            code.replace_range(start..end, &format!("$rookery_located({}, {address})", quoted(file)));
+        }
+    }
+    Ok(())
+}
+
+/// The glue of wasm-bindgen's target `nodejs` reads its file with `fs`. This puts the expression that `bytes` returns for that file's name
+/// in its place, before imports are resolved.
+pub(crate) fn without_fs(text: String, bytes: impl FnOnce(&str) -> Result<String, String>) -> Result<String, String> {
+    const PATH: &str = "const wasmPath = `${__dirname}/";
+    const READ: &str = "require('fs').readFileSync(wasmPath)";
+    match text.split_once(PATH).and_then(|(_, rest)| rest.split_once('`')) {
+        Some((file, rest)) if rest.contains(READ) => {
+            Ok(text.replace(PATH, "const wasmPath = `").replace(READ, &bytes(file)?))
+        }
+        Some(_) | None => Ok(text),
+    }
+}
