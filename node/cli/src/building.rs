@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use rookery_tools::console::say;
-use rookery_tools::script::site::{MAIN, Site, own_server};
+use rookery_tools::script::site::{Bundler, MAIN, Site, own_server};
 use rookery_tools::script::{self, Script};
 
 use super::compiling::{CompileOption, with_progress};
@@ -58,29 +58,49 @@ impl Build {
         let name = &manifest
             .context("it would be refused or fail its first player: see the errors above")?
             .name;
-        let out = self.out.unwrap_or_else(|| script.root.join(format!("{name}.wasm")));
+        let out = self
+            .out
+            .clone()
+            .unwrap_or_else(|| script.root.join(format!("{name}.wasm")));
         script::write(&out, &component)?;
         say(format!("{} ({} KiB)", out.display(), component.len().div_ceil(1024)));
-        if Site::exists(script) {
-            let server = self
-                .server
-                .as_ref()
-                .map_or_else(own_server, |url| serde_json::json!(url).to_string());
-            let dist = script.root.join("dist");
-            let site = Site::build(script, &mut script.sources(), &[MAIN], name, &server)?;
-            match self.sources {
-                true => site.write_with_sources(&dist)?,
-                false => site.write(&dist)?,
-            }
-            let dist = dist.display();
-            say(match self.server {
-                Some(_) => format!("{dist} has the page, which connects to {server}"),
-                None => {
-                    format!("{dist} has the page, which connects to where it is served: rookery node --page-dir {dist}")
-                }
-            });
-        }
+        self.build_page(script, name)?;
         Ok(ExitCode::SUCCESS)
+    }
+
+    fn build_page(&self, script: &Script, name: &str) -> anyhow::Result<()> {
+        if let Some(bundler) = Bundler::of_page(script) {
+            say(bundler.notice(match self.server.is_some() || self.sources {
+                true => "run its own build, which --server and --sources do not affect",
+                false => "run its own build",
+            }));
+            return Ok(());
+        }
+        if !Site::exists(script) {
+            return Ok(());
+        }
+        let dist = script.root.join("dist");
+        if let Some(bundler) = Bundler::of_output(script, &dist) {
+            say(bundler.notice("dist/ has its build; remove that folder to get Rookery's"));
+            return Ok(());
+        }
+        let server = self
+            .server
+            .as_ref()
+            .map_or_else(own_server, |url| serde_json::json!(url).to_string());
+        let site = Site::build(script, &mut script.sources(), &[MAIN], name, &server)?;
+        match self.sources {
+            true => site.write_with_sources(&dist)?,
+            false => site.write(&dist)?,
+        }
+        let dist = dist.display();
+        say(match self.server {
+            Some(_) => format!("{dist} has the page, which connects to {server}"),
+            None => {
+                format!("{dist} has the page, which connects to where it is served: rookery node --page-dir {dist}")
+            }
+        });
+        Ok(())
     }
 
     fn build_crate(self) -> anyhow::Result<ExitCode> {

@@ -1,18 +1,24 @@
 //! A project's web page: the files in `client/`, with `main.ts` and what it imports as JavaScript.
 
+mod bundler;
 mod dist;
+mod document;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
+use anyhow::{Context, bail};
 use rookery_admin::pages::folder::SERVED_BY_NODE;
 use rookery_config::text;
 use rookery_script::Project;
 
 use super::types::game_values;
 use super::{Script, files_below};
+pub use bundler::Bundler;
 use dist::Sources;
+use document::{Link, Scripts};
 
 pub const CLIENT_JS: &str = include_str!("../../../assets/client.js");
 pub const STATE_JS: &str = include_str!("../../../assets/state.js");
@@ -47,6 +53,21 @@ impl Site {
         module: &str,
         server: &str,
     ) -> anyhow::Result<Self> {
+        let site = Self::compile(script, sources, entries, module, server)?;
+        sources.page_warnings().iter().for_each(|line| eprintln!("{line}"));
+        site.check_scripts()?
+            .iter()
+            .for_each(|line| eprintln!("warning: {line}"));
+        Ok(site)
+    }
+
+    fn compile(
+        script: &Script,
+        sources: &mut Project,
+        entries: &[&str],
+        module: &str,
+        server: &str,
+    ) -> anyhow::Result<Self> {
         let dir = script.root.join(DIR);
         for file in files_below(&dir)? {
             sources.look_for(&format!("{DIR}/{file}"));
@@ -68,15 +89,50 @@ impl Site {
                 ("rookery/game", &game_values(module, server)),
             ],
         )?;
-        sources.page_warnings().iter().for_each(|line| eprintln!("{line}"));
-        let index = text::read(&dir.join(INDEX)).with_context(|| format!("{DIR}/{INDEX}"))?;
+        let mut index = text::read(&dir.join(INDEX)).with_context(|| format!("{DIR}/{INDEX}"))?;
         // Web servers take `.ts` for a video.
-        made.insert(
-            INDEX.into(),
-            index.replace("main.ts\"", "main.js\"").replace("main.ts'", "main.js'"),
-        );
+        if made.contains_key("main.js") {
+            index = index.replace("main.ts\"", "main.js\"").replace("main.ts'", "main.js'");
+        }
+        for Link { file, span } in Scripts::of(&index).local {
+            sources.look_for(&format!("{DIR}/{file}"));
+            let compiled = file.strip_suffix("main.ts").map(|folder| format!("{folder}main.js"));
+            if compiled.is_some_and(|file| made.contains_key(&file) || dir.join(file).is_file()) {
+                index.replace_range(span.clone(), &index[span].replace("main.ts", "main.js"));
+            }
+        }
+        made.insert(INDEX.into(), index);
         let assets = sources.page_assets().clone();
         Ok(Self { dir, made, assets })
+    }
+
+    /// Fails unless a browser can run the page. Missing JavaScript beside other scripts is returned as warnings, since the web server may
+    /// add a file, such as one with settings.
+    fn check_scripts(&self) -> anyhow::Result<Vec<String>> {
+        let html = &self.made[INDEX];
+        let (scripts, mut missing) = (Scripts::of(html), Vec::new());
+        for Link { file, span } in scripts.local.iter().filter(|link| !self.made.contains_key(&link.file)) {
+            let place = format!("{DIR}/{INDEX}:{}", html[..span.start].split('\n').count());
+            // A link from the server's root may begin with a proxy's path.
+            let tails = file.match_indices('/').filter(|_| html[span.start..].starts_with('/'));
+            let mut tails = tails
+                .map(|(at, _)| &file[at + 1..])
+                .filter(|tail| !self.made.contains_key(*tail));
+            match self.read(file).or_else(|| tails.find_map(|tail| self.read(tail))) {
+                Some(code) if is_source(file) || !scripts.has_import_map && imports_client(&code) => bail!(
+                    "{place}: {file} is not compiled, since a page begins in {DIR}/{MAIN}.ts; load that file, and import this one there"
+                ),
+                Some(_) => {}
+                None if is_source(file) || Path::new(file).ends_with("main.js") => {
+                    bail!("{place}: there is no {DIR}/{file}")
+                }
+                None => missing.push(format!("{place}: there is no {DIR}/{file}")),
+            }
+        }
+        if !missing.is_empty() && missing.len() == scripts.local.len() && !scripts.has_inline {
+            bail!("{}", missing.join("\n"));
+        }
+        Ok(missing)
     }
 
     pub fn has_bot(&self) -> bool {
@@ -106,6 +162,21 @@ impl Site {
     }
 }
 
+fn is_a(file: &str, kinds: &[&str]) -> bool {
+    file.rsplit_once('.')
+        .is_some_and(|(_, kind)| kinds.iter().any(|one| one.eq_ignore_ascii_case(kind)))
+}
+
+/// Whether a script must be compiled for browsers.
+fn is_source(file: &str) -> bool {
+    is_a(file, &["ts", "mts", "cts", "tsx", "jsx"])
+}
+
+fn imports_client(code: &[u8]) -> bool {
+    let is_import = |line: &str| line.starts_with("import ") && line.replace('\'', "\"").contains("\"@rookery/client");
+    String::from_utf8_lossy(code).lines().any(is_import)
+}
+
 /// The expression for the server of a page that was told none: its own directory if a node serves it there, behind a proxy with a path,
 /// and otherwise its origin.
 pub fn own_server() -> String {
@@ -113,31 +184,4 @@ pub fn own_server() -> String {
         "new URL(\".\", import.meta.url).pathname !== \"/\" && (await fetch(import.meta.url)).headers.has(\"{SERVED_BY_NODE}\") \
          ? new URL(\".\", import.meta.url).href : location.origin"
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::script::write;
-
-    #[test]
-    fn nothing_hidden_or_outside_of_the_page_is_served() {
-        let dir = tempfile::tempdir().unwrap();
-        for file in ["match.ts", "client/index.html", "client/art/a b.png", "client/.env"] {
-            write(&dir.path().join(file), "<script src='./main.ts'>").unwrap();
-        }
-        let script = Script::at(dir.path()).unwrap();
-        let site = Site::build(&script, &mut script.sources(), &[MAIN], "game", "0").unwrap();
-        assert_eq!(site.read(INDEX).unwrap(), b"<script src='./main.js'>");
-        assert!(site.read("art/a b.png").is_some());
-        for path in [
-            "../match.ts",
-            "art/../../match.ts",
-            ".env",
-            "art",
-            dir.path().join("match.ts").to_str().unwrap(),
-        ] {
-            assert_eq!(site.read(path), None, "{path}");
-        }
-    }
 }

@@ -10,11 +10,28 @@ use rookery_admin::pages::folder::HASH_DIGITS;
 use rookery_config::text;
 use rookery_script::Project;
 
-use super::{BOT, DIR, MAIN, Site};
+use super::document::Scripts;
+use super::{BOT, DIR, INDEX, MAIN, Site, bundler, is_a, is_source};
 use crate::script::{files_below, write};
 
 /// The files of the last build, one a line. The next one removes those that it does not write.
 const WRITTEN: &str = ".rookery-files";
+
+/// Manifests and lock files.
+const FOR_TOOLS: [&str; 12] = [
+    "package.json",
+    "package-lock.json",
+    "npm-shrinkwrap.json",
+    "yarn.lock",
+    "pnpm-lock.yaml",
+    "pnpm-workspace.yaml",
+    "bun.lock",
+    "bun.lockb",
+    "deno.json",
+    "deno.jsonc",
+    "deno.lock",
+    "jsconfig.json",
+];
 
 const SOURCE_MAP: &str = "//# sourceMappingURL=";
 
@@ -53,11 +70,11 @@ pub(super) fn write_site(site: &Site, out: &Path, sources: Sources) -> anyhow::R
         let is_module =
             site.made.contains_key(&file) || site.made.contains_key(&Project::page_file(&format!("{DIR}/{file}")));
         let is_compiled = is_a(&file, &["js", "mjs", "cjs"]) && (is_module || file == format!("{BOT}.js"));
-        let is_source = is_a(&file, &["ts", "mts", "cts", "tsx", "jsx"]);
         let is_map = file
             .strip_suffix(".map")
             .is_some_and(|of| is_a(of, &["js", "mjs", "css"]));
-        if is_source
+        if is_source(&file)
+            || is_for_tools(&file)
             || is_map && sources == Sources::LeftOut
             || is_compiled && (renamed.contains_key(&file) || !linked.contains(&file))
         {
@@ -86,9 +103,10 @@ pub(super) fn write_site(site: &Site, out: &Path, sources: Sources) -> anyhow::R
     remove_stale(out, &written)
 }
 
-fn is_a(file: &str, kinds: &[&str]) -> bool {
-    file.rsplit_once('.')
-        .is_some_and(|(_, kind)| kinds.iter().any(|one| one.eq_ignore_ascii_case(kind)))
+/// Whether a file is for package managers, compilers or bundlers. Such files may name private registries.
+fn is_for_tools(file: &str) -> bool {
+    let name = file.rsplit('/').next().unwrap_or(file);
+    FOR_TOOLS.contains(&name) || name.starts_with("tsconfig.") || bundler::is_config(name)
 }
 
 fn hash<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> String {
@@ -181,19 +199,32 @@ fn resolved(file: &str, link: &str) -> String {
     parts.join("/")
 }
 
-/// Removes what earlier builds wrote and this one did not, because that may hold sources. Builds without a list wrote `main.js` and `m~*`.
-fn remove_stale(out: &Path, written: &BTreeSet<String>) -> anyhow::Result<()> {
+/// The files in `out` that the last build wrote. Builds without a list wrote `m~*`, and `main.js` with them.
+fn written_before(out: &Path) -> anyhow::Result<Vec<String>> {
     let list = std::fs::read_to_string(out.join(WRITTEN)).ok();
-    let before: Option<BTreeSet<&str>> = list.as_deref().map(|list| list.lines().collect());
-    for file in files_below(out)?.into_iter().filter(|file| !written.contains(file)) {
-        let is_ours = match &before {
-            Some(before) => before.contains(file.as_str()),
-            None => file.starts_with("m~") || file == format!("{MAIN}.js"),
-        };
-        if is_ours {
-            let path = out.join(file);
-            std::fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))?;
-        }
+    let listed: Option<BTreeSet<&str>> = list.as_deref().map(|list| list.lines().collect());
+    let mut files = files_below(out)?;
+    let has_modules = files.iter().any(|file| file.starts_with("m~"));
+    files.retain(|file| match &listed {
+        Some(listed) => listed.contains(file.as_str()),
+        None => file.starts_with("m~") || has_modules && *file == format!("{MAIN}.js"),
+    });
+    Ok(files)
+}
+
+/// Whether `out` has a page with scripts, of which our last build wrote none.
+pub(super) fn has_foreign_page(out: &Path) -> bool {
+    let scripts = Scripts::of(&text::read(&out.join(INDEX)).unwrap_or_default()).local;
+    let is_loaded = |file: &String| scripts.iter().any(|link| Path::new(&link.file).ends_with(file));
+    let has_loaded = |files: anyhow::Result<Vec<String>>| files.is_ok_and(|files| files.iter().any(is_loaded));
+    has_loaded(files_below(out)) && !has_loaded(written_before(out))
+}
+
+/// Removes what earlier builds wrote and this one did not, because that may hold sources.
+fn remove_stale(out: &Path, written: &BTreeSet<String>) -> anyhow::Result<()> {
+    for file in written_before(out)?.into_iter().filter(|file| !written.contains(file)) {
+        let path = out.join(file);
+        std::fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))?;
     }
     write(
         &out.join(WRITTEN),

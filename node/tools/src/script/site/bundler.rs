@@ -1,0 +1,149 @@
+//! Recognises a bundler of the author's, and decides whether the page is left to it. A project may have a bundler for other work, such as
+//! tests, so a page that [`Site`] can build stays ours until the bundler's configuration has our plugin.
+
+use std::path::Path;
+
+use rookery_config::text;
+use serde_json::Value;
+
+use super::document::Scripts;
+use super::{DIR, INDEX, MAIN, Site, dist, is_source};
+use crate::script::Script;
+
+const VITE: &str = "Vite";
+const PARCEL: &str = "Parcel";
+
+/// Each bundler's name, its package, and how the names of its configuration files begin. Frameworks come before what they are built on.
+const KNOWN: [(&str, &str, Option<&str>); 13] = [
+    ("Next.js", "next", Some("next.config.")),
+    ("Nuxt", "nuxt", Some("nuxt.config.")),
+    ("Astro", "astro", Some("astro.config.")),
+    ("Angular", "@angular/cli", Some("angular.json")),
+    ("Create React App", "react-scripts", None),
+    ("Vue CLI", "@vue/cli-service", Some("vue.config.")),
+    (VITE, "vite", Some("vite.config.")),
+    (PARCEL, "parcel", Some(".parcelrc")),
+    ("Rsbuild", "@rsbuild/core", Some("rsbuild.config.")),
+    ("Rspack", "@rspack/core", Some("rspack.config.")),
+    ("webpack", "webpack", Some("webpack.")),
+    ("Rollup", "rollup", Some("rollup.config.")),
+    ("esbuild", "esbuild", Some("esbuild.config.")),
+];
+
+/// Both ways to import the plugin have this in them.
+const PLUGIN: &str = "rookery/vite";
+
+/// A bundler that is configured or installed in `client/` or at the project's root.
+#[derive(Debug)]
+pub struct Bundler {
+    pub name: &'static str,
+    /// The file that gave it away, from the project's root.
+    sign: String,
+    /// Whether it is in `client/`, or its settings name that folder.
+    knows_client: bool,
+    has_plugin: bool,
+}
+
+impl Bundler {
+    /// The bundler that the project's page is left to.
+    pub fn of_page(script: &Script) -> Option<Self> {
+        Self::all(script).find(|bundler| bundler.owns_page(script))
+    }
+
+    /// The bundler whose output is in the folder `out`.
+    pub fn of_output(script: &Script, out: &Path) -> Option<Self> {
+        Self::all(script).next().filter(|_| dist::has_foreign_page(out))
+    }
+
+    /// The line for the author, which ends with what to do next.
+    pub fn notice(&self, advice: &str) -> String {
+        format!("the page is left to {} (see {}): {advice}", self.name, self.sign)
+    }
+
+    /// How the page gets into the view of `rookery dev`.
+    pub(crate) fn way_into_view(&self) -> &'static str {
+        match self.name {
+            _ if self.has_plugin => "the view shows it while its development server runs",
+            VITE => "add the plugin .rookery/vite.mjs to its configuration and start it, or give its URL to --page",
+            _ => "start its development server, and give that URL to `rookery dev --page`",
+        }
+    }
+
+    fn all(script: &Script) -> impl Iterator<Item = Self> {
+        let folders = [format!("{DIR}/"), String::new()];
+        folders
+            .into_iter()
+            .flat_map(|folder| Self::all_in(&script.root, &folder))
+    }
+
+    fn all_in(root: &Path, folder: &str) -> Vec<Self> {
+        let dir = root.join(folder);
+        let read = |file: &str| text::read(&dir.join(file)).unwrap_or_default();
+        let entries = dir.read_dir().into_iter().flatten().flatten();
+        let files: Vec<String> = entries
+            .filter_map(|entry| entry.file_name().into_string().ok())
+            .collect();
+        let manifest: Value = serde_json::from_str(&read("package.json")).unwrap_or_default();
+        let found = KNOWN.into_iter().filter_map(|(name, package, start)| {
+            let configs = files.iter().filter(|file| is_config_of(start, file));
+            let lines = manifest["scripts"].as_object().into_iter().flat_map(|all| all.values());
+            let commands = lines.filter_map(Value::as_str);
+            let commands = commands.filter(|line| line.split(' ').any(|word| word == package));
+            let mut settings: Vec<String> = configs.clone().map(|file| read(file)).collect();
+            settings.extend(commands.map(str::to_owned));
+            let is_listed = |list: &str| manifest[list].get(package).is_some();
+            (!settings.is_empty() || is_listed("dependencies") || is_listed("devDependencies")).then(|| Self {
+                name,
+                sign: format!("{folder}{}", configs.min().map_or("package.json", String::as_str)),
+                knows_client: !folder.is_empty() || settings.iter().any(|text| names_client(text)),
+                has_plugin: settings.iter().any(|text| text.contains(PLUGIN)),
+            })
+        });
+        found.collect()
+    }
+
+    fn owns_page(&self, script: &Script) -> bool {
+        if self.has_plugin {
+            return true;
+        }
+        let dir = script.root.join(DIR);
+        let Ok(html) = text::read(&dir.join(INDEX)) else {
+            return self.knows_client || script.root.join(INDEX).is_file();
+        };
+        let scripts = Scripts::of(&html).local;
+        let is_main = |file: &str| matches!(file.strip_prefix(MAIN), Some(".ts" | ".js"));
+        let files = || scripts.iter().map(|link| link.file.as_str());
+        if !self.knows_client {
+            return files().any(|file| !is_main(file) && is_source(file) && dir.join(file).is_file());
+        }
+        // Vite and Parcel take a document's scripts as their input. With the others those are the output, which only needs copying.
+        if scripts.is_empty() || [VITE, PARCEL].contains(&self.name) && !files().any(is_main) {
+            return true;
+        }
+        let site = Site::compile(script, &mut script.sources(), &[MAIN], "", "0");
+        !site.is_ok_and(|site| site.check_scripts().is_ok() && !needs_vite(&site))
+    }
+}
+
+/// Whether a file with this name configures a bundler.
+pub(super) fn is_config(file: &str) -> bool {
+    KNOWN.iter().any(|(.., start)| is_config_of(*start, file))
+}
+
+fn is_config_of(start: Option<&str>, file: &str) -> bool {
+    start.is_some_and(|start| file == start || file.starts_with(start) && rookery_script::is_script(file.as_ref()))
+}
+
+/// Whether settings name the page's folder, and not only the client library.
+fn names_client(settings: &str) -> bool {
+    let settings = settings.replace("rookery/client", "");
+    settings
+        .split(|sign: char| !sign.is_alphanumeric())
+        .any(|word| word == DIR)
+}
+
+/// Whether the author's code would throw without Vite's additions to `import.meta`.
+fn needs_vite(site: &Site) -> bool {
+    let mut own = site.made.iter().filter(|(name, _)| !name.contains("modules~"));
+    own.any(|(_, code)| code.contains("import.meta.env.") || code.contains("import.meta.glob("))
+}
