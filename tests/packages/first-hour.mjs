@@ -1,7 +1,7 @@
 // From the npm packages alone to a game in two windows, and what an author does next. Times are printed, not judged.
 // Usage: node first-hour.mjs DIR_OF_PACKAGES EMPTY_DIR OUT_DIR
 
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
 import path from "node:path";
 import { ARRIVE_MS, eventually, expect, play, Tab } from "../browser/stage.mjs";
 import { Author } from "./author.mjs";
@@ -172,6 +172,11 @@ async function commands({ stage: { check }, author }) {
   await check("Node.js can import a schema", async () => {
     author.write("gems/schema.mjs", 'import { t } from "rookery"; console.log(t.struct({ phase: t.enum("lobby") }).create().phase);');
     expect((await author.run("cd gems && node schema.mjs")).includes("lobby"), "it has no default");
+  });
+  await check("`rookery/vite` gives the plugin, also in a fresh clone", async () => {
+    rmSync(path.join(author.home, "racers/.rookery"), { recursive: true });
+    author.write("racers/client/plugin.mjs", 'import rookery from "rookery/vite"; console.log((await rookery()).map(({ name }) => name));');
+    expect((await author.run("cd racers/client && node plugin.mjs")).includes("rookery:data"), "it has no plugins");
   });
   await check("the scripts of the docs pass the check, and make the same module as Windows saves them", async () => {
     const page = "docs/guides/games/matches.md";

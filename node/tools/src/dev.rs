@@ -6,6 +6,7 @@
 
 mod board;
 mod builder;
+mod bundled;
 mod figures;
 mod nodes;
 pub mod outside;

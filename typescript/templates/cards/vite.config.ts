@@ -1,14 +1,13 @@
 import react from "@vitejs/plugin-react";
 import { defineConfig } from "vite";
+import rookery from "./.rookery/vite.mjs";
 
 // A node lets browsers keep a file for good if its name ends in 16 hexadecimal digits.
 const HASHED = "assets/[name]-[hash:16]";
 
 export default defineConfig({
-  plugins: [react()],
+  plugins: [react(), rookery()],
   clearScreen: false,
-  // `@rookery/client` and `rookery/game` are in .rookery/, as tsconfig.json says.
-  resolve: { tsconfigPaths: true },
   build: {
     rolldownOptions: {
       output: {

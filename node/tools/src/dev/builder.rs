@@ -14,7 +14,7 @@ use super::nodes::Nodes;
 use super::release::release;
 use super::watch::Watched;
 use crate::console::say;
-use crate::script::site::{BOT, MAIN, Site};
+use crate::script::site::{BOT, Bundler, MAIN, Site};
 use crate::script::{self, Mode, Script, types};
 
 /// What the check finds with an input or parameters that it has made up does not keep a game from being tried.
@@ -233,7 +233,7 @@ impl Builder {
         let root = script.root.canonicalize()?;
         let mut before = self.sources[..index].iter().filter_map(Source::script);
         let is_first = !before.any(|other| other.root.canonicalize().is_ok_and(|other| other == root));
-        if is_first && (Site::exists(script) || root.join(types::DIR).exists()) {
+        if is_first && (Site::exists(script) || root.join(types::DIR).exists() || Bundler::of_page(script).is_some()) {
             types::write_for(script, name, &self.nodes.ports[0].client_url())?;
         }
         Ok(())

@@ -11,6 +11,7 @@ use tokio::net::TcpListener;
 
 use super::board::SharedBoard;
 use super::builder::{Builder, Page, Source};
+use super::bundled::BundledPage;
 use super::nodes::Nodes;
 use super::outside::OutsidePage;
 use super::settings::Settings;
@@ -54,8 +55,16 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
         .map(|path| Source::at(path, options.watch, options.mode));
     let sources = sources.collect::<anyhow::Result<Vec<_>>>()?;
     let watching: Vec<String> = sources.iter().filter_map(Source::watching).collect();
+    let scripts = sources
+        .iter()
+        .filter_map(Source::script)
+        .filter(|_| options.page.is_none());
+    let with_page = scripts.clone().find(|script| Site::exists(script));
+    let bundled = with_page.map_or_else(|| scripts.clone().find_map(BundledPage::of), BundledPage::of);
+    bundled.iter().for_each(|page| say(&page.notice));
     let page = match options.page {
         Some(_) => Page::Outside,
+        None if bundled.is_some() => Page::Outside,
         None => sources
             .iter()
             .position(|source| source.script().is_some_and(Site::exists))
@@ -92,7 +101,7 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
     let board = SharedBoard::default();
     let (nodes, reports) = Nodes::start(ports, config, options.log_level, Arc::clone(&board))?;
     let nodes = Arc::new(nodes);
-    let routes = view::routes(Arc::clone(&board), Arc::clone(&nodes), options.page)?;
+    let routes = view::routes(Arc::clone(&board), Arc::clone(&nodes), options.page, bundled)?;
     let builder = Builder::new(sources, page, Arc::clone(&nodes), Arc::clone(&board))?;
     let announce = async || {
         let is_published = board.lock().modules.iter().all(Option::is_some);

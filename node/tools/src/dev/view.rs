@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
 use super::board::SharedBoard;
+use super::bundled::BundledPage;
 use super::figures;
 use super::nodes::Nodes;
 use super::outside::OutsidePage;
@@ -58,7 +59,12 @@ struct Parts {
     outside: Option<OutsidePage>,
 }
 
-pub(super) fn routes(board: SharedBoard, nodes: Arc<Nodes>, outside: Option<OutsidePage>) -> anyhow::Result<Router> {
+pub(super) fn routes(
+    board: SharedBoard,
+    nodes: Arc<Nodes>,
+    outside: Option<OutsidePage>,
+    bundled: Option<BundledPage>,
+) -> anyhow::Result<Router> {
     let mut routes = Router::new();
     for (name, text) in FILES
         .iter()
@@ -78,9 +84,12 @@ pub(super) fn routes(board: SharedBoard, nodes: Arc<Nodes>, outside: Option<Outs
         };
         routes = routes.route(&path, get(move || async move { file(name, text.into_bytes()) }));
     }
-    routes = match outside.clone() {
-        Some(page) => routes.fallback(async move |request: Request| page.forward_or_start(request, with_hook).await),
-        None => routes
+    routes = match (outside.clone(), bundled) {
+        (Some(page), _) => {
+            routes.fallback(async move |request: Request| page.forward_or_start(request, with_hook).await)
+        }
+        (None, Some(page)) => routes.fallback(async move |request: Request| page.answer(request, with_hook).await),
+        (None, None) => routes
             .route("/", get(|parts, headers| page(parts, Path(INDEX.into()), headers)))
             .route("/{*path}", get(page)),
     };

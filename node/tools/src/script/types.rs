@@ -1,5 +1,6 @@
 //! What an editor needs to know a project's imports, without anything installed: the sources of both SDKs in `.rookery`, and a
-//! `tsconfig.json` that names them. A bundler of the author's uses them too; the builds of `rookery` use those in this binary.
+//! `tsconfig.json` that names them. A bundler of the author's uses them too, Vite through the plugin beside them. The builds of `rookery`
+//! use those in this binary.
 
 use std::path::Path;
 
@@ -13,6 +14,12 @@ pub const DIR: &str = ".rookery";
 pub const LOCAL_SERVER: &str = "http://127.0.0.1:7700";
 
 const OWN_CONFIG: &str = "{ \"extends\": \"./.rookery/tsconfig.json\" }\n";
+
+macro_rules! plugin {
+    ($($name:literal),*) => { &[$(($name, include_str!(concat!("../../../../typescript/vite/", $name)))),*] };
+}
+
+const VITE_PLUGIN: &[(&str, &str)] = plugin!("vite.mjs", "vite.d.mts", "vite-data.mjs");
 
 macro_rules! client {
     ($($name:literal),*) => { &[$(($name, include_str!(concat!("../../../../clients/typescript/src/", $name)))),*] };
@@ -116,7 +123,7 @@ pub fn server_in_view(otherwise: &str) -> String {
 /// Writes the types of a project whose module has this name. A `tsconfig.json` that is there stays.
 pub fn write_for(script: &Script, name: &str, server: &str) -> anyhow::Result<()> {
     let dir = script.root.join(DIR);
-    for (folder, files) in [("sdk", rookery_script::SDK), ("client", CLIENT)] {
+    for (folder, files) in [("sdk", rookery_script::SDK), ("client", CLIENT), ("", VITE_PLUGIN)] {
         for (file, text) in files {
             // The author's compiler may be of any version, with any options.
             write(&dir.join(folder).join(file), format!("// @ts-nocheck\n{text}"))?;

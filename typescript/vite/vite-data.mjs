@@ -1,0 +1,120 @@
+// Gives Vite the imports `with { type: "json" | "text" | "bytes" }`, with the values that they have in a match. Vite's development server
+// does not pass attributes on to plugins, so each such import is rewritten to name a virtual module.
+
+import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
+
+/**
+ * @typedef {{ type: string, start: number, end: number, source?: Node, options?: Node, value?: unknown }} Node
+ * @typedef {object} Context
+ * @property {(code: string) => Node} parse
+ * @property {(source: string, importer: string) => Promise<{ id: string } | null>} resolve
+ * @property {(file: string) => void} addWatchFile
+ * @property {(message: string, at?: number) => never} error
+ */
+
+const ATTRIBUTE = /\bwith["']?\s*:?\s*\{\s*["']?type["']?\s*:\s*["'`](json|text|bytes)["'`]/;
+
+/**
+ * The code of a data file's module, by its type.
+ * @type {Record<string, (bytes: Buffer) => string>}
+ */
+const MODULES = {
+  json(bytes) {
+    const text = decode(bytes);
+    const value = JSON.parse(text);
+    const keys = value && typeof value === "object" && !Array.isArray(value) ? Object.keys(value) : [];
+    const names = keys.filter((key) => key !== "default" && /^[\p{ID_Start}_$][\p{ID_Continue}$]*$/u.test(key));
+    const fields = names.map((name) => `const _${name} = /* @__PURE__ */ Reflect.get(data, "${name}"); export { _${name} as ${name} };`);
+    return [`const data = JSON.parse(${JSON.stringify(text)}); export default data;`, ...fields].join("\n");
+  },
+  text: (bytes) => `export default ${JSON.stringify(decode(bytes))};`,
+  bytes: (bytes) => `export default Uint8Array.from(atob("${bytes.toString("base64")}"), (byte) => byte.charCodeAt(0));`,
+};
+
+export function dataFiles() {
+  /**
+   * The imported files by their modules' ids. An id has no path, or a request could name any file of the machine.
+   * @type {Map<string, { file: string, type: string }>}
+   */
+  const imported = new Map();
+  return {
+    name: "rookery:data",
+    // By then every module is JavaScript.
+    enforce: "post",
+
+    /**
+     * @this {Context}
+     * @param {string} code
+     * @param {string} importer
+     */
+    async transform(code, importer) {
+      if (importer.endsWith("?raw")) return asInMatch(importer.slice(0, -"?raw".length));
+      if (!ATTRIBUTE.test(code)) return null;
+      for (const { source, start, end } of importsIn(this.parse(code))) {
+        const clause = code.slice(start, end).replace(/;$/, "");
+        const type = ATTRIBUTE.exec(clause)?.[1];
+        if (!type) continue;
+        const { id } = (await this.resolve(source, importer)) ?? this.error(`there is no file ${source}`, start);
+        const file = id.replace(/\?.*/, "");
+        const name = `rookery-${createHash("sha256").update(`${type} ${file}`).digest("hex").slice(0, 10)}`;
+        imported.set(`\0${name}`, { file, type });
+        // What follows keeps its offset and its line, so the source map stays right.
+        const breaks = clause.replace(/[^\n]/g, "");
+        code = code.slice(0, start) + `"${name}"${breaks}`.padEnd(clause.length) + code.slice(start + clause.length);
+      }
+      return { code, map: null };
+    },
+
+    /** @param {string} name */
+    resolveId: (name) => (imported.has(`\0${name}`) ? `\0${name}` : null),
+
+    /**
+     * @this {Context}
+     * @param {string} id
+     */
+    load(id) {
+      const data = imported.get(id);
+      if (!data) return null;
+      this.addWatchFile(data.file);
+      try {
+        return MODULES[data.type](readFileSync(data.file));
+      } catch (error) {
+        return this.error(`${data.file} cannot be imported as ${data.type}: ${error}`);
+      }
+    },
+  };
+}
+
+/**
+ * Replaces Vite's module for `?raw`, which keeps byte-order marks and the line ends of Windows.
+ * @param {string} file
+ */
+function asInMatch(file) {
+  try {
+    return { code: MODULES.text(readFileSync(file)), map: { mappings: "" } };
+  } catch {
+    // Another plugin's module, or a file that no match could import.
+    return null;
+  }
+}
+
+/**
+ * Lists the imports and re-exports below a node, each from its specifier to the end of its attributes.
+ * @param {Node} node
+ * @returns {{ source: string, start: number, end: number }[]}
+ */
+function importsIn(node) {
+  const { source, options, end } = node;
+  if (typeof source?.value === "string") return [{ source: source.value, start: source.start, end: options?.end ?? end }];
+  return Object.values(node).flatMap((child) => (child && typeof child === "object" ? importsIn(/** @type {Node} */ (child)) : []));
+}
+
+/**
+ * Decodes UTF-8, or UTF-16 with a byte-order mark. The result has no mark, and its lines end in line feeds.
+ * @param {Buffer} bytes
+ */
+function decode(bytes) {
+  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[bytes.toString("hex", 0, 2)];
+  return new TextDecoder(encoding, { fatal: true }).decode(bytes).replace(/\r\n?/g, "\n");
+}
