@@ -2,7 +2,11 @@
 //!
 //! A name that is no path is tried as an alias of the `tsconfig.json`, an entry of `imports`, the importer's own package, and a package in
 //! `node_modules`. A package is known by its real directory, which is all that workspaces and pnpm need.
+//!
+//! The crate `oxc_resolver` does the same, but needs serde_json's `preserve_order`, which Cargo would turn on for the whole server. That
+//! changes the bytes of error frames, the answers that modules get, and the digest of worlds that nodes of two versions compare.
 
+mod coverage;
 mod json;
 mod tsconfig;
 
@@ -10,7 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use self::json::Json;
+use self::json::{Json, Tie};
+use self::tsconfig::Config;
 pub(crate) use self::tsconfig::Meaning;
 use crate::files::{Files, has_extension, is_installed, joined, parent, real};
 
@@ -23,11 +28,13 @@ const OWN_EXTENSIONS: [&str; 7] = ["ts", "js", "mts", "mjs", "cts", "cjs", "json
 /// A package may have its sources beside what was compiled from them.
 const INSTALLED_EXTENSIONS: [&str; 7] = ["js", "mjs", "cjs", "json", "ts", "mts", "cts"];
 
-/// The condition of that name.
+/// What asks for a file. It decides among conditions, fields and extensions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verb {
     Import,
     Require,
+    /// The `extends` of a `tsconfig.json`.
+    Extend,
 }
 
 pub(crate) struct Resolver<'f> {
@@ -37,6 +44,7 @@ pub(crate) struct Resolver<'f> {
     /// What runs the code, for messages: "a match".
     runner: &'static str,
     parsed: BTreeMap<PathBuf, Rc<Json>>,
+    configs: BTreeMap<PathBuf, Rc<Config>>,
     /// About the `tsconfig.json`.
     pub(crate) warnings: BTreeSet<String>,
 }
@@ -51,6 +59,15 @@ fn is_relative(specifier: &str) -> bool {
     matches!(specifier.split('/').next(), Some("." | ".."))
 }
 
+/// Whether npm could have a package of this name. Aliases such as `~`, `@/a` and `$lib` are none.
+fn is_package_name(name: &str) -> bool {
+    let is_word = |word: &str| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte));
+    match name.strip_prefix('@') {
+        Some(scoped) => scoped.split_once('/').is_some_and(|(scope, name)| is_word(scope) && is_word(name)),
+        None => is_word(name) && !name.starts_with(['.', '_']),
+    }
+}
+
 impl<'f> Resolver<'f> {
     pub(crate) fn new(files: &'f mut Files, conditions: Vec<&'static str>, runner: &'static str) -> Self {
         Self {
@@ -58,6 +75,7 @@ impl<'f> Resolver<'f> {
             conditions,
             runner,
             parsed: BTreeMap::new(),
+configs: BTreeMap::new(),
             warnings: BTreeSet::new(),
         }
     }
@@ -77,7 +95,7 @@ impl<'f> Resolver<'f> {
         let file = match replaced {
             Some((_, None)) => return Ok(None),
             Some((manifest, Some(other))) => self.find(&manifest, other, verb)?,
-            None => self.find(from, specifier, verb)?,
+None => self.find(from, specifier, verb)?,
         };
         let Some(file) = self.for_browsers(file, verb)? else {
             return Ok(None);
@@ -102,38 +120,54 @@ impl<'f> Resolver<'f> {
 
     fn find(&mut self, from: &Path, specifier: &str, verb: Verb) -> Result<PathBuf, String> {
         if is_relative(specifier) {
-            let path = joined(parent(from), specifier);
-            let is_dir = matches!(specifier.rsplit('/').next(), Some("" | "." | ".."));
-            let found = if is_dir {
-                self.directory(&path, verb)?
-            } else {
-                self.file_or_directory(&path, verb)?
-            };
-            return match (found, real(from)) {
-                (Some(found), _) => Ok(found),
-                (None, real) if real != from => self.find(&real, specifier, verb),
-                (None, _) => Err(format!("there is no file {}", self.files.name(&path))),
-            };
+            return self.by_path(from, specifier, verb);
         }
-        if !is_installed(&self.files.name(from)) {
-            for alias in self.aliases(parent(from), specifier)? {
-                if let Some(found) = self.file_or_directory(&alias, verb)? {
-                    return Ok(found);
-                }
+        for alias in self.aliases(from, specifier)? {
+            if let Some(found) = self.as_written(&alias, specifier, verb)? {
+                return Ok(found);
             }
         }
+        self.by_name(from, specifier, verb).map_err(|why| self.explain_alias(from, specifier, why))
+    }
+
+    fn by_path(&mut self, from: &Path, specifier: &str, verb: Verb) -> Result<PathBuf, String> {
+        let path = joined(parent(from), specifier);
+        if let Some(found) = self.as_written(&path, specifier, verb)? {
+            return Ok(found);
+        }
+        let without_links = joined(parent(&real(from)), specifier);
+        for other in [without_links].into_iter().chain(self.in_other_roots(from, &path)) {
+            if let Some(found) = self.as_written(&other, specifier, verb)? {
+                return Ok(found);
+            }
+        }
+        let hint = match specifier.contains('?') {
+            true => ". Of Vite's endings only `?raw` is known; for an address, write `new URL(\"./file\", import.meta.url)`",
+            false => "",
+        };
+        Err(format!("there is no file {}{hint}", self.files.name(&path)))
+    }
+
+    /// A specifier that ends in a slash or a dot means a directory.
+    fn as_written(&mut self, path: &Path, specifier: &str, verb: Verb) -> Result<Option<PathBuf>, String> {
+        match specifier.rsplit('/').next() {
+            Some("" | "." | "..") => self.directory(path, verb),
+            Some(_) | None => Ok(self.file_or_directory(path, verb)?.or_else(|| {
+                // JSX is found only to be refused by its name.
+                let mut candidates = ["tsx", "jsx"].map(|extension| path.with_added_extension(extension)).into_iter();
+                candidates.find(|file| self.files.look_for(file).is_some())
+            })),
+        }
+    }
+
+    fn by_name(&mut self, from: &Path, specifier: &str, verb: Verb) -> Result<PathBuf, String> {
         if !specifier.starts_with('#') {
             return self.in_packages(from, specifier, verb);
         }
         let missing = || format!("{specifier:?} is not among the `imports` of a package.json");
         let own = self.package_of(from)?.ok_or_else(missing)?;
-        let (target, star) = own.manifest.get("imports").matching(specifier).ok_or_else(missing)?;
-        match self
-            .choose(target, verb)
-            .flatten()
-            .ok_or_else(missing)?
-            .replace('*', star)
-        {
+        let (target, star) = own.manifest.get("imports").matching(specifier, Tie::Longest).ok_or_else(missing)?;
+match self.choose(&own, target, star, verb).flatten().ok_or_else(missing)? {
             target if is_relative(&target) => self.target(&own, &target),
             target => self.in_packages(&own.dir.join("package.json"), &target, verb),
         }
@@ -157,7 +191,7 @@ impl<'f> Resolver<'f> {
         }
         if let Some(own) = self.package_of(from)?
             && own.manifest.get("name").text() == Some(name)
-            && *own.manifest.get("exports") != Json::None
+            && !matches!(own.manifest.get("exports"), Json::None | Json::False)
         {
             return self.exported(&own, name, rest, verb);
         }
@@ -172,11 +206,15 @@ impl<'f> Resolver<'f> {
             let dir = real(&link);
             if let Some(manifest) = manifest {
                 lacking.get_or_insert(name);
-                if *manifest.get("exports") != Json::None {
-                    return self.exported(&Package { dir, manifest }, name, rest, verb);
+                if !matches!(manifest.get("exports"), Json::None | Json::False) {
+                    let exported = self.exported(&Package { dir: dir.clone(), manifest }, name, rest, verb);
+                    // A configuration is also found where `exports` omits it, as before TypeScript 5.
+                    if verb != Verb::Extend || exported.is_ok() {
+                        return exported;
+                    }
                 }
             }
-            if let Some(found) = self.file_or_directory(&joined(&dir, &format!(".{rest}")), verb)? {
+            if let Some(found) = self.as_written(&joined(&dir, &format!(".{rest}")), specifier, verb)? {
                 return Ok(found);
             }
         }
@@ -186,6 +224,10 @@ impl<'f> Resolver<'f> {
             }
             Some(_) => format!("the package {name} has no file .{rest}"),
             None if NODE.split(' ').any(|module| module == name) => needs_node,
+            None if !is_package_name(name) => format!("{specifier:?} names no package, and no `paths` of a tsconfig.json has it as an alias"),
+            None if self.file_or_directory(&joined(parent(from), specifier), verb)?.is_some_and(|file| file != from) => {
+                format!("the package {name} is not installed; for your own file, write \"./{specifier}\"")
+            }
             None => format!("the package {name} is not installed; try `npm install {name}`"),
         })
     }
@@ -194,12 +236,12 @@ impl<'f> Resolver<'f> {
     fn exported(&mut self, package: &Package, name: &str, rest: &str, verb: Verb) -> Result<PathBuf, String> {
         let (exports, path) = (package.manifest.get("exports"), format!(".{rest}"));
         let entry = match exports.fields().first() {
-            Some((key, _)) if key.starts_with('.') => exports.matching(&path),
+            Some((key, _)) if key.starts_with('.') => exports.matching(&path, Tie::Longest),
             Some(_) | None => rest.is_empty().then_some((exports, "")),
         };
-        match entry.map(|(target, star)| (self.choose(target, verb), star, target)) {
-            Some((Some(Some(target)), star, _)) => self.target(package, &target.replace('*', star)),
-            Some((None, _, target)) if !target.fields().is_empty() => {
+        match entry.map(|(target, star)| (self.choose(package, target, star, verb), target)) {
+            Some((Some(Some(target)), _)) => self.target(package, &target),
+            Some((None, target)) if !target.fields().is_empty() => {
                 let conditions: Vec<&str> = target.fields().iter().map(|(key, _)| key.as_str()).collect();
                 let (conditions, runner) = (conditions.join(", "), self.runner);
                 Err(format!(
@@ -210,31 +252,39 @@ impl<'f> Resolver<'f> {
         }
     }
 
-    /// The first target whose conditions hold. `Some(None)` is a `null` there, which hides the entry.
-    fn choose<'j>(&self, target: &'j Json, verb: Verb) -> Option<Option<&'j str>> {
-        let holds = |condition: &str| match condition {
+    /// The first target whose conditions hold, with `star` in its place. `Some(None)` is a `null` there, which hides the entry.
+    fn choose(&mut self, package: &Package, target: &Json, star: &str, verb: Verb) -> Option<Option<String>> {
+        match target {
+            Json::Text(target) => {
+                let target = match target.ends_with('/') && !target.contains('*') {
+                    true => format!("{target}{star}"),
+                    false => target.replace('*', star),
+                };
+                // Unlike bundlers, the compiler goes on to the next target.
+                let is_passed_over = verb == Verb::Extend
+                    && is_relative(&target)
+                    && !self.target(package, &target).is_ok_and(|file| has_extension(file, &["json"]));
+                (!is_passed_over).then_some(Some(target))
+            }
+            Json::None | Json::False | Json::Other => Some(None),
+            Json::List(targets) => targets.iter().find_map(|target| self.choose(package, target, star, verb).flatten()).map(Some),
+            Json::Object(targets) => targets.iter().find_map(|(key, target)| self.holds(key, verb).then(|| self.choose(package, target, star, verb))?),
+        }
+    }
+
+    fn holds(&self, condition: &str, verb: Verb) -> bool {
+        match condition {
             "default" => true,
+            other if verb == Verb::Extend => matches!(other, "require" | "types" | "node"),
             "import" => verb == Verb::Import,
             "require" => verb == Verb::Require,
             other => self.conditions.contains(&other),
-        };
-        match target {
-            Json::Text(target) => Some(Some(target)),
-            Json::None | Json::Other => Some(None),
-            Json::List(targets) => targets
-                .iter()
-                .find_map(|target| self.choose(target, verb).flatten())
-                .map(Some),
-            Json::Object(targets) => targets
-                .iter()
-                .filter(|(key, _)| holds(key))
-                .find_map(|(_, target)| self.choose(target, verb)),
         }
     }
 
     fn target(&mut self, package: &Package, target: &str) -> Result<PathBuf, String> {
         let path = joined(&package.dir, target);
-        let found = path.starts_with(&package.dir).then(|| self.file(&path)).flatten();
+        let found = path.starts_with(&package.dir).then(|| self.file(&path, Verb::Import)).flatten();
         let manifest = self.files.name(&package.dir.join("package.json"));
         found.ok_or_else(|| format!("{manifest} names {target}, which is no file of that package; is it built?"))
     }
@@ -261,47 +311,51 @@ impl<'f> Resolver<'f> {
                 Some(found) => Ok(Some(found)),
                 None => self.find(&package.dir.join("package.json"), other, verb).map(Some),
             },
-            Some((_, Json::None)) => Ok(None),
+            Some((_, Json::None | Json::False)) => Ok(None),
             Some(_) | None => Ok(Some(file)),
         }
     }
 
     fn file_or_directory(&mut self, path: &Path, verb: Verb) -> Result<Option<PathBuf>, String> {
-        self.file(path)
+        self.file(path, verb)
             .map_or_else(|| self.directory(path, verb), |file| Ok(Some(file)))
     }
 
     /// The extension may be left out, or be that of the JavaScript which a file of TypeScript becomes.
-    fn file(&mut self, path: &Path) -> Option<PathBuf> {
-        let extensions = if is_installed(&self.files.name(path)) {
-            INSTALLED_EXTENSIONS
-        } else {
-            OWN_EXTENSIONS
-        };
+    fn file(&mut self, path: &Path, verb: Verb) -> Option<PathBuf> {
+        let extensions = if verb == Verb::Extend { &["json"][..] } else if is_installed(&self.files.name(path)) {
+&INSTALLED_EXTENSIONS        } else {
+&OWN_EXTENSIONS        };
         let compiled = [("js", "ts"), ("mjs", "mts"), ("cjs", "cts")]
             .into_iter()
             .find(|(js, _)| has_extension(path, &[js]));
         let mut candidates = std::iter::once(path.to_owned())
             .chain(extensions.iter().map(|extension| path.with_added_extension(extension)))
             .chain(compiled.map(|(_, ts)| path.with_extension(ts)));
-        candidates.find(|file| self.files.look_for(file).is_some())
+        candidates.clone().find(|file| self.files.look_for(file).is_some()).or_else(|| {
+            // A package need not have a file that it replaces in browsers.
+            let Package { dir, manifest } = self.package_of(path).ok()??;
+            let keys = manifest.get("browser").fields().iter().filter(|(key, _)| is_relative(key));
+            candidates.find(|file| keys.clone().any(|(key, _)| joined(&dir, key) == *file))
+        })
     }
 
     fn directory(&mut self, dir: &Path, verb: Verb) -> Result<Option<PathBuf>, String> {
-        let fields = match verb {
-            Verb::Import => ["browser", "module", "main"],
+        let (fields, index): (&[&str], _) = match verb {
+            Verb::Import => (&["browser", "module", "main"], "index"),
             // What `require` gets of an ES module is an object, where the caller may expect a function.
-            Verb::Require => ["browser", "main", "module"],
+            Verb::Require => (&["browser", "main", "module"], "index"),
+Verb::Extend => (&["tsconfig"], "tsconfig"),
         };
         let manifest = self.json(&dir.join("package.json"))?;
         let mains = manifest
             .iter()
-            .flat_map(|manifest| fields.map(|field| manifest.get(field).text()));
+            .flat_map(|manifest| fields.iter().map(|field| manifest.get(field).text()));
         let mains = mains.flatten().map(|main| joined(dir, main)).filter(|main| main != dir);
         let mut candidates = mains
-            .flat_map(|main| [main.clone(), main.join("index")])
-            .chain([dir.join("index")]);
-        Ok(candidates.find_map(|path| self.file(&path)))
+            .flat_map(|main| [main.clone(), main.join(index)])
+            .chain([dir.join(index)]);
+        Ok(candidates.find_map(|path| self.file(&path, verb)))
     }
 
     /// A `package.json` that only says `type`, as in many a `dist/`, counts too: Node.js does the same.

@@ -1,6 +1,4 @@
 //! JSON whose objects keep the order of their keys, which decides among the conditions in a `package.json`.
-//!
-//! serde_json has a feature for that, but it would change the order of keys in all that the server writes.
 
 use std::fmt;
 
@@ -8,13 +6,23 @@ use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Json {
-    /// `null`, `false`, or nothing.
+    /// `null`, or nothing.
     None,
+    False,
     /// `true` or a number.
     Other,
     Text(String),
     List(Vec<Json>),
     Object(Vec<(String, Json)>),
+}
+
+/// Which key wins among patterns with the same start.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Tie {
+    /// In `exports` and `imports`.
+    Longest,
+    /// In `paths`.
+    First,
 }
 
 impl Json {
@@ -74,20 +82,23 @@ impl Json {
         if let Self::Text(text) = self { Some(text) } else { None }
     }
 
-    /// The value of the key that fits a name best, and what the key's `*` stands for. The longest start wins, then the longest key.
-    pub(super) fn matching<'n>(&self, name: &'n str) -> Option<(&Self, &'n str)> {
+    /// The value of the key that fits a name best, and what the key's `*` stands for. The longest start wins.
+    pub(super) fn matching<'n>(&self, name: &'n str, tie: Tie) -> Option<(&Self, &'n str)> {
         let fitting = self
             .fields()
             .iter()
             .filter_map(|(key, value)| match key.split_once('*') {
+                // Older packages export directories, which bundlers still follow.
+                None if tie == Tie::Longest && key.ends_with('/') => Some(((key.len(), 0), value, name.strip_prefix(key.as_str())?)),
                 None => (key == name).then_some(((usize::MAX, 0), value, "")),
                 Some((start, end)) => Some((
-                    (start.len(), key.len()),
+                    (start.len(), if tie == Tie::Longest { key.len() } else { 0 }),
                     value,
                     name.strip_prefix(start)?.strip_suffix(end)?,
                 )),
             });
         fitting
+            .rev()
             .max_by_key(|(rank, ..)| *rank)
             .map(|(_, value, star)| (value, star))
     }
@@ -121,7 +132,7 @@ impl<'de> Visitor<'de> for AnyJson {
     }
 
     fn visit_bool<E>(self, value: bool) -> Result<Json, E> {
-        Ok(if value { Json::Other } else { Json::None })
+        Ok(if value { Json::Other } else { Json::False })
     }
 
     fn visit_i64<E>(self, _: i64) -> Result<Json, E> {

@@ -1,19 +1,21 @@
-//! The `tsconfig.json` that is nearest to a file: its `paths` and `baseUrl`, and the options that change what the file means. A build
-//! honours each of these, or warns of it.
+//! The `tsconfig.json` that a file belongs to: its `paths`, `baseUrl` and `rootDirs`, and the options that change what the file means.
+//! A build honours each of these, or warns of it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
-use super::Resolver;
-use super::json::Json;
-use crate::files::{joined, parent, real};
+use super::{Resolver, Verb, is_relative};
+use super::coverage::Coverage;
+use super::json::{Json, Tie};
+use crate::files::{is_installed, joined, parent};
 use crate::strip::ClassFields;
 
 /// How many files one configuration may be made of. More are taken for a circle.
 const FILES_MAX: usize = 64;
 
 /// Options with which the compiler picks other files than a build does.
-const IGNORED: [&str; 3] = ["customConditions", "moduleSuffixes", "rootDirs"];
+const IGNORED: [&str; 2] = ["customConditions", "moduleSuffixes"];
 
 /// What the options say about a file of TypeScript.
 #[derive(Debug, Clone, Copy, Default)]
@@ -25,10 +27,15 @@ pub(crate) struct Meaning {
 
 /// A configuration with those that it extends.
 #[derive(Default)]
-struct Config {
+pub(super) struct Config {
+    file: PathBuf,
     options: BTreeMap<String, Json>,
-    /// The files and directories that `files` and `include` begin with; none if it has neither.
-    covered: Option<Vec<PathBuf>>,
+    coverage: Coverage,
+    /// The files of its own `references`, which are not inherited.
+    references: Vec<PathBuf>,
+    /// A sentence for each file that is extended and not there.
+    missing: Vec<String>,
+    roots: Vec<PathBuf>,
     /// With the directory of the file that has them.
     paths: Option<(Json, PathBuf)>,
     base: Option<PathBuf>,
@@ -36,14 +43,23 @@ struct Config {
 }
 
 impl Config {
+    /// The targets of the entry of `paths` that fits a name.
+    fn targets(&self, name: &str) -> Option<Vec<PathBuf>> {
+        let (paths, dir) = self.paths.as_ref()?;
+        let (targets, star) = paths.matching(name, Tie::First)?;
+        let (dir, home) = (self.base.as_ref().unwrap_or(dir), parent(&self.file));
+        let targets = targets.items().iter().filter_map(Json::text);
+        Some(targets.map(|target| placed(dir, home, &target.replacen('*', star, 1))).collect())
+    }
+
     fn meaning(&self) -> Meaning {
         let word = |key: &str| self.options.get(key).and_then(Json::text).map(str::to_ascii_lowercase);
         let is_on = |key: &&str| self.options.get(*key) == Some(&Json::Other);
         // Without a target, bundlers and the compiler from its version 6 take a recent one.
         let year = word("target").and_then(|target| target.strip_prefix("es")?.parse::<u32>().ok());
         let defines = match self.options.get("useDefineForClassFields") {
-            Some(value) => *value != Json::None,
-            None => year.is_none_or(|year| year >= 2022),
+            None | Some(Json::None) => year.is_none_or(|year| year >= 2022),
+Some(value) => *value != Json::False,
         };
         let older = word("importsNotUsedAsValues").filter(|word| word != "remove");
         Meaning {
@@ -63,15 +79,16 @@ impl Config {
 impl Resolver<'_> {
     /// A configuration that cannot be read gives a warning, and the defaults.
     pub(crate) fn meaning(&mut self, file: &Path) -> Meaning {
-        let (name, config) = match self.config_of(file) {
-            Ok(Some(found)) => found,
-            Ok(None) => return Meaning::default(),
+        let config = match self.configs_of(file).as_deref() {
+            Ok([config, ..]) => Rc::clone(config),
+            Ok([]) => return Meaning::default(),
             Err(why) => {
                 self.warnings
                     .insert(format!("warning: {why}, so its options are not honoured"));
                 return Meaning::default();
             }
         };
+        let name = self.files.name(&config.file);
         let is_set = |key: &&str| matches!(config.options.get(*key), Some(Json::List(items)) if !items.is_empty());
         for key in IGNORED.into_iter().filter(is_set) {
             let warning = format!(
@@ -82,64 +99,87 @@ impl Resolver<'_> {
         config.meaning()
     }
 
-    /// The first configuration that covers a file, or else the nearest; with its name.
-    fn config_of(&mut self, file: &Path) -> Result<Option<(String, Config)>, String> {
-        let mut nearest = None;
-        for path in self.configs(parent(file))? {
-            let (mut config, home) = (Config::default(), parent(&path));
-            self.gather(&path, home, &mut config)?;
-            let covers = match &config.covered {
-                Some(covered) => covered.iter().any(|start| file.starts_with(start)),
-                None => file.starts_with(home),
-            };
-            if covers {
-                return Ok(Some((self.files.name(&path), config)));
-            }
-            nearest.get_or_insert((self.files.name(&path), config));
+    /// The configuration that a file belongs to, as in an editor: the nearest that lists it, or else the nearest. The nearest and its
+    /// references follow in any case, since a file that none of them lists may be imported by any.
+    fn configs_of(&mut self, file: &Path) -> Result<Vec<Rc<Config>>, String> {
+        let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
+        if is_installed(&self.files.name(file)) {
+            return Ok(found);
         }
-        Ok(nearest)
-    }
-
-    /// The nearest configuration, and those that it refers to: Vite's projects have their options there.
-    fn configs(&mut self, dir: &Path) -> Result<Vec<PathBuf>, String> {
-        let candidates = dir
-            .ancestors()
-            .flat_map(|dir| ["tsconfig.json", "jsconfig.json"].map(|file| dir.join(file)));
-        let Some(nearest) = candidates.into_iter().find(|file| self.files.look_for(file).is_some()) else {
-            return Ok(Vec::new());
-        };
-        let config = self.json(&nearest)?.unwrap_or_else(|| Json::None.into());
-        let references = config
-            .get("references")
-            .items()
-            .iter()
-            .filter_map(|one| one.get("path").text());
-        let references: Vec<_> = references
-            .filter_map(|path| self.config_at(&joined(parent(&nearest), path)))
-            .collect();
-        Ok([nearest].into_iter().chain(references).collect())
-    }
-
-    /// The paths that a name may stand for in this directory, in their order.
-    pub(super) fn aliases(&mut self, dir: &Path, name: &str) -> Result<Vec<PathBuf>, String> {
-        let mut found = Vec::new();
-        for file in self.configs(dir)? {
-            let (mut merged, home) = (Config::default(), parent(&file));
-            self.gather(&file, home, &mut merged)?;
-            if let Some((paths, dir)) = &merged.paths
-                && let Some((targets, star)) = paths.matching(name)
-            {
-                let (dir, targets) = (
-                    merged.base.as_ref().unwrap_or(dir),
-                    targets.items().iter().filter_map(Json::text),
-                );
-                found.extend(targets.map(|target| placed(dir, home, &target.replacen('*', star, 1))));
+        for path in parent(file).ancestors().flat_map(|dir| ["tsconfig.json", "jsconfig.json"].map(|name| dir.join(name))) {
+            if self.files.look_for(&path).is_none() {
+                continue;
             }
-            found.extend(merged.base.map(|base| joined(&base, name)));
+            if found.is_empty() {
+                let nearest = self.config(&path)?;
+                for path in [&path].into_iter().chain(&nearest.references) {
+                    found.push(self.config(path)?);
+                }
+            }
+            if let Some(owner) = self.owner(&path, file, &mut seen) {
+                found.insert(0, owner);
+                break;
+            }
         }
-        // The copies of the SDKs and the declarations of types are for editors.
-        found.retain(|path| !path.iter().any(|part| part == ".rookery") && !path.to_string_lossy().ends_with(".d.ts"));
+        self.warnings.extend(found.iter().flat_map(|config| &config.missing).cloned());
         Ok(found)
+    }
+
+    /// The configuration at `path` if it lists a file, but rather one that it refers to: Vite's projects have their options there.
+    fn owner(&mut self, path: &Path, file: &Path, seen: &mut BTreeSet<PathBuf>) -> Option<Rc<Config>> {
+        let config = self.config(path).ok().filter(|_| seen.insert(path.into()))?;
+        let referred = config.references.iter().find_map(|path| self.owner(path, file, seen));
+        referred.or_else(|| config.coverage.has(parent(path), file).then_some(config))
+    }
+
+    /// The paths that a name may stand for in this file, in their order.
+    pub(super) fn aliases(&mut self, from: &Path, name: &str) -> Result<Vec<PathBuf>, String> {
+        let mut found = Vec::new();
+        for config in self.configs_of(from)? {
+            found.extend(config.targets(name).unwrap_or_default());
+            found.extend(config.base.as_ref().map(|base| joined(base, name)));
+        }
+        found.retain(|path| !is_for_editors(path));
+        Ok(found)
+    }
+
+    /// The paths that `rootDirs` makes one with this path.
+    pub(super) fn in_other_roots(&mut self, from: &Path, path: &Path) -> Vec<PathBuf> {
+        let configs = self.configs_of(from).unwrap_or_default();
+        let roots = configs.first().map_or(&[][..], |config| &config.roots);
+        let rests = roots.iter().filter_map(|root| path.strip_prefix(root).ok());
+        let rest = rests.min_by_key(|rest| rest.as_os_str().len());
+        roots.iter().filter_map(|root| Some(root.join(rest?))).collect()
+    }
+
+    /// Explains a name that was not found by what the configuration says of it. `otherwise` is the reason if it is no alias.
+    pub(super) fn explain_alias(&mut self, from: &Path, name: &str, otherwise: String) -> String {
+        let configs = self.configs_of(from).unwrap_or_default();
+        let aliased = configs.iter().find_map(|config| {
+            // The pattern `*` fits the names of all packages too.
+            config.paths.as_ref()?.0.matching(name, Tie::First).filter(|(_, star)| *star != name)?;
+            let target = config.targets(name)?.into_iter().find(|path| !is_for_editors(path))?;
+            let [target, config] = [&target, &config.file].map(|path| self.files.name(path));
+            Some(format!("there is no file {target}, which {name:?} means by the `paths` of {config}"))
+        });
+        match (aliased, configs.iter().find_map(|config| config.missing.first())) {
+            (Some(why), _) => why,
+            (None, Some(warning)) => format!("{otherwise}\n  {warning}"),
+            (None, None) => otherwise,
+        }
+    }
+
+    fn config(&mut self, file: &Path) -> Result<Rc<Config>, String> {
+        if let Some(known) = self.configs.get(file) {
+            return Ok(Rc::clone(known));
+        }
+        let mut config = Config { file: file.into(), ..Config::default() };
+        self.gather(file, parent(file), &mut config)?;
+        let json = self.json(file)?;
+        let references = json.iter().flat_map(|json| json.get("references").items());
+        let references = references.filter_map(|one| one.get("path").text());
+        config.references = references.filter_map(|path| self.config_at(parent(file), path)).collect();
+        Ok(Rc::clone(self.configs.entry(file.into()).or_insert(config.into())))
     }
 
     /// A file that is extended and missing is passed over, and `.rookery` without a word: it is not committed.
@@ -152,62 +192,63 @@ impl Resolver<'_> {
             return Ok(());
         };
         for extended in config.get("extends").items().iter().filter_map(Json::text) {
-            let found = match extended.starts_with(['.', '/']) {
-                true => self.config_at(&joined(dir, extended)),
-                false => {
-                    let mut installed = dir.ancestors().map(|dir| joined(&dir.join("node_modules"), extended));
-                    installed.find_map(|path| self.config_at(&path)).map(|path| real(&path))
-                }
-            };
-            match found {
+            match self.extended(file, &extended.replace('\\', "/")) {
                 Some(found) => self.gather(&found, home, merged)?,
                 None if extended.contains(".rookery") => {}
-                None => {
-                    let name = self.files.name(file);
-                    let warning = format!(
-                        "{name}: warning: it extends {extended:?}, which is not there, so those options are not honoured"
-                    );
-                    self.warnings.insert(warning);
-                }
+                None => merged.missing.push(format!(
+                    "{}: warning: it extends {extended:?}, which is not there, so those options are not honoured",
+                    self.files.name(file)
+                )),
             }
         }
-        let lists = [config.get("files"), config.get("include")];
-        if lists.iter().any(|list| matches!(list, Json::List(_))) {
-            let start = |pattern: &str| {
-                pattern
-                    .split('/')
-                    .take_while(|part| !part.contains(['*', '?']))
-                    .collect::<Vec<_>>()
-                    .join("/")
-            };
-            let patterns = lists.iter().flat_map(|list| list.items()).filter_map(Json::text);
-            merged.covered = Some(patterns.map(|pattern| placed(dir, home, &start(pattern))).collect());
+        let all_placed = |list: &Json| -> Vec<PathBuf> {
+            let paths = list.items().iter().filter_map(Json::text);
+            paths.map(|path| placed(dir, home, path)).collect()
+        };
+        let Coverage { files, include, exclude } = &mut merged.coverage;
+        for (key, patterns) in [("files", files), ("include", include), ("exclude", exclude)] {
+            if let list @ Json::List(_) = config.get(key) {
+                *patterns = Some(all_placed(list));
+            }
         }
-        let options = config.get("compilerOptions");
-        merged.options.extend(options.fields().iter().cloned());
-        if let Some(base) = options.get("baseUrl").text() {
-            merged.base = Some(placed(dir, home, base));
-        }
-        if let paths @ Json::Object(_) = options.get("paths") {
-            merged.paths = Some((paths.clone(), dir.into()));
+        // A `null` takes back what was inherited.
+        for (key, value) in config.get("compilerOptions").fields() {
+            match key.as_str() {
+                "baseUrl" => merged.base = all_placed(value).pop(),
+                "paths" => merged.paths = Some((value.clone(), dir.into())),
+                "rootDirs" => merged.roots = all_placed(value),
+                _ => drop(merged.options.insert(key.clone(), value.clone())),
+            }
         }
         Ok(())
     }
 
-    fn config_at(&mut self, path: &Path) -> Option<PathBuf> {
-        let candidates = [
-            path.into(),
-            path.with_added_extension("json"),
-            path.join("tsconfig.json"),
-        ];
-        candidates.into_iter().find(|file| self.files.look_for(file).is_some())
+    /// The file that an entry of `extends` means.
+    fn extended(&mut self, from: &Path, name: &str) -> Option<PathBuf> {
+        let is_path = name.starts_with('.') || Path::new(name).has_root();
+        let beside = is_path.then(|| self.config_at(parent(from), name)).flatten();
+        if beside.is_some() || is_relative(name) || name.is_empty() {
+            return beside;
+        }
+        self.by_name(from, name, Verb::Extend).ok()
     }
+
+    fn config_at(&mut self, dir: &Path, path: &str) -> Option<PathBuf> {
+        self.file_or_directory(&placed(dir, dir, path), Verb::Extend).ok()?
+    }
+}
+
+/// Whether a path leads to a copy of the SDKs, or to declarations of types.
+fn is_for_editors(path: &Path) -> bool {
+    let is_declaration = |ending| path.to_string_lossy().ends_with(ending);
+    path.iter().any(|part| part == ".rookery") || [".d.ts", ".d.mts", ".d.cts"].into_iter().any(is_declaration)
 }
 
 /// `home` is the directory of the configuration that extends the others.
 fn placed(dir: &Path, home: &Path, path: &str) -> PathBuf {
+    let path = path.replace('\\', "/");
     match path.strip_prefix("${configDir}") {
         Some(rest) => joined(home, rest.trim_start_matches('/')),
-        None => joined(dir, path),
+        None => joined(dir, &path),
     }
 }
