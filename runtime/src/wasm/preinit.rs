@@ -18,7 +18,9 @@ use std::time::Duration;
 
 use rookery_component::bounds;
 use rookery_component::interpreter::{Interpreter, MEMORY, OPTIONAL};
-use wasmtime::{Caller, Linker, Memory, MemoryType, Store, StoreLimits, StoreLimitsBuilder, Trap, UpdateDeadline};
+use wasmtime::{
+    Caller, Linker, Memory, MemoryType, ResourceLimiter, Store, StoreLimits, StoreLimitsBuilder, Trap, UpdateDeadline,
+};
 
 use self::packages::Packages;
 use super::accessor;
@@ -68,6 +70,8 @@ struct Evaluation {
     /// The last answer of the test host.
     answer: String,
     packages: Packages,
+    /// Whether `limits` has refused memory. An interpreter without any cannot say so itself.
+    is_out_of_memory: bool,
 }
 
 impl Evaluation {
@@ -75,6 +79,18 @@ impl Evaluation {
         if let Some(line) = self.error.take() {
             (self.log)(&line);
         }
+    }
+}
+
+impl ResourceLimiter for Evaluation {
+    fn memory_growing(&mut self, current: usize, desired: usize, maximum: Option<usize>) -> wasmtime::Result<bool> {
+        let is_allowed = self.limits.memory_growing(current, desired, maximum)?;
+        self.is_out_of_memory |= !is_allowed;
+        Ok(is_allowed)
+    }
+
+    fn table_growing(&mut self, current: usize, desired: usize, maximum: Option<usize>) -> wasmtime::Result<bool> {
+        self.limits.table_growing(current, desired, maximum)
     }
 }
 
@@ -146,13 +162,20 @@ impl Engine {
                 test_host,
                 answer: String::new(),
                 packages: Packages::default(),
+                is_out_of_memory: false,
             },
         );
-        store.limiter(|evaluation| &mut evaluation.limits);
+        store.limiter(|evaluation| evaluation);
         let made = self.evaluate(&mut store, interpreter, input, budget.cpu);
         let made = made.map_err(|error| match error.downcast_ref::<Trap>() {
             Some(Trap::Interrupt) => PreinitError::Time(budget.cpu),
-            Some(trap) => PreinitError::Failed(store.data_mut().error.take().unwrap_or_else(|| trap.to_string())),
+            Some(trap) => {
+                let words = store.data_mut().error.take().unwrap_or_else(|| trap.to_string());
+                PreinitError::Failed(match store.data().is_out_of_memory {
+                    true => format!("{}\n{words}", lack_of_memory(purpose, budget)),
+                    false => words,
+                })
+            }
             None => PreinitError::Engine(error.root_cause().to_string()),
         });
         store.data_mut().release_error();
@@ -259,6 +282,17 @@ impl Engine {
         }
         Ok(compiled)
     }
+}
+
+fn lack_of_memory(purpose: Purpose, budget: Budget) -> String {
+    let user = match purpose {
+        Purpose::Interpreted | Purpose::Compiled => "the top level of a script",
+        Purpose::Tests => "all tests together",
+    };
+    let mib = budget.memory_bytes >> 20;
+    format!(
+        "more memory is needed than the {mib} MiB that {user} may use; keep large tables in one string or a typed array"
+    )
 }
 
 fn unmade(why: impl std::fmt::Display) -> wasmtime::Error {
