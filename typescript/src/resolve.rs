@@ -61,9 +61,16 @@ fn is_relative(specifier: &str) -> bool {
 
 /// Whether npm could have a package of this name. Aliases such as `~`, `@/a` and `$lib` are none.
 fn is_package_name(name: &str) -> bool {
-    let is_word = |word: &str| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte));
+    let is_word = |word: &str| {
+        !word.is_empty()
+            && word
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
+    };
     match name.strip_prefix('@') {
-        Some(scoped) => scoped.split_once('/').is_some_and(|(scope, name)| is_word(scope) && is_word(name)),
+        Some(scoped) => scoped
+            .split_once('/')
+            .is_some_and(|(scope, name)| is_word(scope) && is_word(name)),
         None => is_word(name) && !name.starts_with(['.', '_']),
     }
 }
@@ -75,7 +82,7 @@ impl<'f> Resolver<'f> {
             conditions,
             runner,
             parsed: BTreeMap::new(),
-configs: BTreeMap::new(),
+            configs: BTreeMap::new(),
             warnings: BTreeSet::new(),
         }
     }
@@ -95,7 +102,7 @@ configs: BTreeMap::new(),
         let file = match replaced {
             Some((_, None)) => return Ok(None),
             Some((manifest, Some(other))) => self.find(&manifest, other, verb)?,
-None => self.find(from, specifier, verb)?,
+            None => self.find(from, specifier, verb)?,
         };
         let Some(file) = self.for_browsers(file, verb)? else {
             return Ok(None);
@@ -127,7 +134,8 @@ None => self.find(from, specifier, verb)?,
                 return Ok(found);
             }
         }
-        self.by_name(from, specifier, verb).map_err(|why| self.explain_alias(from, specifier, why))
+        self.by_name(from, specifier, verb)
+            .map_err(|why| self.explain_alias(from, specifier, why))
     }
 
     fn by_path(&mut self, from: &Path, specifier: &str, verb: Verb) -> Result<PathBuf, String> {
@@ -142,7 +150,9 @@ None => self.find(from, specifier, verb)?,
             }
         }
         let hint = match specifier.contains('?') {
-            true => ". Of Vite's endings only `?raw` is known; for an address, write `new URL(\"./file\", import.meta.url)`",
+            true => {
+                ". Of Vite's endings only `?raw` is known; for an address, write `new URL(\"./file\", import.meta.url)`"
+            }
             false => "",
         };
         Err(format!("there is no file {}{hint}", self.files.name(&path)))
@@ -154,7 +164,9 @@ None => self.find(from, specifier, verb)?,
             Some("" | "." | "..") => self.directory(path, verb),
             Some(_) | None => Ok(self.file_or_directory(path, verb)?.or_else(|| {
                 // JSX is found only to be refused by its name.
-                let mut candidates = ["tsx", "jsx"].map(|extension| path.with_added_extension(extension)).into_iter();
+                let mut candidates = ["tsx", "jsx"]
+                    .map(|extension| path.with_added_extension(extension))
+                    .into_iter();
                 candidates.find(|file| self.files.look_for(file).is_some())
             })),
         }
@@ -166,8 +178,12 @@ None => self.find(from, specifier, verb)?,
         }
         let missing = || format!("{specifier:?} is not among the `imports` of a package.json");
         let own = self.package_of(from)?.ok_or_else(missing)?;
-        let (target, star) = own.manifest.get("imports").matching(specifier, Tie::Longest).ok_or_else(missing)?;
-match self.choose(&own, target, star, verb).flatten().ok_or_else(missing)? {
+        let (target, star) = own
+            .manifest
+            .get("imports")
+            .matching(specifier, Tie::Longest)
+            .ok_or_else(missing)?;
+        match self.choose(&own, target, star, verb).flatten().ok_or_else(missing)? {
             target if is_relative(&target) => self.target(&own, &target),
             target => self.in_packages(&own.dir.join("package.json"), &target, verb),
         }
@@ -207,7 +223,15 @@ match self.choose(&own, target, star, verb).flatten().ok_or_else(missing)? {
             if let Some(manifest) = manifest {
                 lacking.get_or_insert(name);
                 if !matches!(manifest.get("exports"), Json::None | Json::False) {
-                    let exported = self.exported(&Package { dir: dir.clone(), manifest }, name, rest, verb);
+                    let exported = self.exported(
+                        &Package {
+                            dir: dir.clone(),
+                            manifest,
+                        },
+                        name,
+                        rest,
+                        verb,
+                    );
                     // A configuration is also found where `exports` omits it, as before TypeScript 5.
                     if verb != Verb::Extend || exported.is_ok() {
                         return exported;
@@ -224,8 +248,13 @@ match self.choose(&own, target, star, verb).flatten().ok_or_else(missing)? {
             }
             Some(_) => format!("the package {name} has no file .{rest}"),
             None if NODE.split(' ').any(|module| module == name) => needs_node,
-            None if !is_package_name(name) => format!("{specifier:?} names no package, and no `paths` of a tsconfig.json has it as an alias"),
-            None if self.file_or_directory(&joined(parent(from), specifier), verb)?.is_some_and(|file| file != from) => {
+            None if !is_package_name(name) => {
+                format!("{specifier:?} names no package, and no `paths` of a tsconfig.json has it as an alias")
+            }
+            None if self
+                .file_or_directory(&joined(parent(from), specifier), verb)?
+                .is_some_and(|file| file != from) =>
+            {
                 format!("the package {name} is not installed; for your own file, write \"./{specifier}\"")
             }
             None => format!("the package {name} is not installed; try `npm install {name}`"),
@@ -263,12 +292,20 @@ match self.choose(&own, target, star, verb).flatten().ok_or_else(missing)? {
                 // Unlike bundlers, the compiler goes on to the next target.
                 let is_passed_over = verb == Verb::Extend
                     && is_relative(&target)
-                    && !self.target(package, &target).is_ok_and(|file| has_extension(file, &["json"]));
+                    && !self
+                        .target(package, &target)
+                        .is_ok_and(|file| has_extension(file, &["json"]));
                 (!is_passed_over).then_some(Some(target))
             }
             Json::None | Json::False | Json::Other => Some(None),
-            Json::List(targets) => targets.iter().find_map(|target| self.choose(package, target, star, verb).flatten()).map(Some),
-            Json::Object(targets) => targets.iter().find_map(|(key, target)| self.holds(key, verb).then(|| self.choose(package, target, star, verb))?),
+            Json::List(targets) => targets
+                .iter()
+                .find_map(|target| self.choose(package, target, star, verb).flatten())
+                .map(Some),
+            Json::Object(targets) => targets.iter().find_map(|(key, target)| {
+                self.holds(key, verb)
+                    .then(|| self.choose(package, target, star, verb))?
+            }),
         }
     }
 
@@ -284,7 +321,10 @@ match self.choose(&own, target, star, verb).flatten().ok_or_else(missing)? {
 
     fn target(&mut self, package: &Package, target: &str) -> Result<PathBuf, String> {
         let path = joined(&package.dir, target);
-        let found = path.starts_with(&package.dir).then(|| self.file(&path, Verb::Import)).flatten();
+        let found = path
+            .starts_with(&package.dir)
+            .then(|| self.file(&path, Verb::Import))
+            .flatten();
         let manifest = self.files.name(&package.dir.join("package.json"));
         found.ok_or_else(|| format!("{manifest} names {target}, which is no file of that package; is it built?"))
     }
@@ -323,21 +363,32 @@ match self.choose(&own, target, star, verb).flatten().ok_or_else(missing)? {
 
     /// The extension may be left out, or be that of the JavaScript which a file of TypeScript becomes.
     fn file(&mut self, path: &Path, verb: Verb) -> Option<PathBuf> {
-        let extensions = if verb == Verb::Extend { &["json"][..] } else if is_installed(&self.files.name(path)) {
-&INSTALLED_EXTENSIONS        } else {
-&OWN_EXTENSIONS        };
+        let extensions = if verb == Verb::Extend {
+            &["json"][..]
+        } else if is_installed(&self.files.name(path)) {
+            &INSTALLED_EXTENSIONS
+        } else {
+            &OWN_EXTENSIONS
+        };
         let compiled = [("js", "ts"), ("mjs", "mts"), ("cjs", "cts")]
             .into_iter()
             .find(|(js, _)| has_extension(path, &[js]));
         let mut candidates = std::iter::once(path.to_owned())
             .chain(extensions.iter().map(|extension| path.with_added_extension(extension)))
             .chain(compiled.map(|(_, ts)| path.with_extension(ts)));
-        candidates.clone().find(|file| self.files.look_for(file).is_some()).or_else(|| {
-            // A package need not have a file that it replaces in browsers.
-            let Package { dir, manifest } = self.package_of(path).ok()??;
-            let keys = manifest.get("browser").fields().iter().filter(|(key, _)| is_relative(key));
-            candidates.find(|file| keys.clone().any(|(key, _)| joined(&dir, key) == *file))
-        })
+        candidates
+            .clone()
+            .find(|file| self.files.look_for(file).is_some())
+            .or_else(|| {
+                // A package need not have a file that it replaces in browsers.
+                let Package { dir, manifest } = self.package_of(path).ok()??;
+                let keys = manifest
+                    .get("browser")
+                    .fields()
+                    .iter()
+                    .filter(|(key, _)| is_relative(key));
+                candidates.find(|file| keys.clone().any(|(key, _)| joined(&dir, key) == *file))
+            })
     }
 
     fn directory(&mut self, dir: &Path, verb: Verb) -> Result<Option<PathBuf>, String> {
@@ -345,7 +396,7 @@ match self.choose(&own, target, star, verb).flatten().ok_or_else(missing)? {
             Verb::Import => (&["browser", "module", "main"], "index"),
             // What `require` gets of an ES module is an object, where the caller may expect a function.
             Verb::Require => (&["browser", "main", "module"], "index"),
-Verb::Extend => (&["tsconfig"], "tsconfig"),
+            Verb::Extend => (&["tsconfig"], "tsconfig"),
         };
         let manifest = self.json(&dir.join("package.json"))?;
         let mains = manifest

@@ -24,11 +24,13 @@ impl Coverage {
 
 /// A pattern that ends without a wildcard also means all below it.
 fn fits(pattern: &Path, file: &Path) -> bool {
-    let [mut pattern, file] = [pattern, file].map(|path| path.iter().map(|part| part.as_encoded_bytes()).collect::<Vec<_>>());
+    let [mut pattern, file] =
+        [pattern, file].map(|path| path.iter().map(|part| part.as_encoded_bytes()).collect::<Vec<_>>());
     if pattern.last().is_some_and(|last| !last.contains(&b'*')) {
         pattern.push(b"**");
     }
-    let fits_name = |pattern: &[u8], name: &[u8]| fits_all(pattern, name, b'*', |wanted, byte| wanted == byte || wanted == b'?');
+    let fits_name =
+        |pattern: &[u8], name: &[u8]| fits_all(pattern, name, b'*', |wanted, byte| wanted == byte || wanted == b'?');
     fits_all(&pattern, &file, b"**", fits_name)
 }
 
@@ -38,7 +40,9 @@ fn fits_all<T: Copy + PartialEq>(pattern: &[T], items: &[T], star: T, fits: impl
     let ends = pattern.iter().fold(vec![0], |ends, part| match ends.first() {
         Some(least) if *part == star => (*least..=items.len()).collect(),
         Some(_) | None => {
-            let fitting = ends.iter().filter(|at| items.get(**at).is_some_and(|item| fits(*part, *item)));
+            let fitting = ends
+                .iter()
+                .filter(|at| items.get(**at).is_some_and(|item| fits(*part, *item)));
             fitting.map(|at| at + 1).collect()
         }
     });

@@ -89,7 +89,9 @@ impl Json {
             .iter()
             .filter_map(|(key, value)| match key.split_once('*') {
                 // Older packages export directories, which bundlers still follow.
-                None if tie == Tie::Longest && key.ends_with('/') => Some(((key.len(), 0), value, name.strip_prefix(key.as_str())?)),
+                None if tie == Tie::Longest && key.ends_with('/') => {
+                    Some(((key.len(), 0), value, name.strip_prefix(key.as_str())?))
+                }
                 None => (key == name).then_some(((usize::MAX, 0), value, "")),
                 Some((start, end)) => Some((
                     (start.len(), if tie == Tie::Longest { key.len() } else { 0 }),

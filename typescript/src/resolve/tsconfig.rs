@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use super::{Resolver, Verb, is_relative};
 use super::coverage::Coverage;
 use super::json::{Json, Tie};
+use super::{Resolver, Verb, is_relative};
 use crate::files::{is_installed, joined, parent};
 use crate::strip::ClassFields;
 
@@ -49,7 +49,11 @@ impl Config {
         let (targets, star) = paths.matching(name, Tie::First)?;
         let (dir, home) = (self.base.as_ref().unwrap_or(dir), parent(&self.file));
         let targets = targets.items().iter().filter_map(Json::text);
-        Some(targets.map(|target| placed(dir, home, &target.replacen('*', star, 1))).collect())
+        Some(
+            targets
+                .map(|target| placed(dir, home, &target.replacen('*', star, 1)))
+                .collect(),
+        )
     }
 
     fn meaning(&self) -> Meaning {
@@ -59,7 +63,7 @@ impl Config {
         let year = word("target").and_then(|target| target.strip_prefix("es")?.parse::<u32>().ok());
         let defines = match self.options.get("useDefineForClassFields") {
             None | Some(Json::None) => year.is_none_or(|year| year >= 2022),
-Some(value) => *value != Json::False,
+            Some(value) => *value != Json::False,
         };
         let older = word("importsNotUsedAsValues").filter(|word| word != "remove");
         Meaning {
@@ -106,7 +110,10 @@ impl Resolver<'_> {
         if is_installed(&self.files.name(file)) {
             return Ok(found);
         }
-        for path in parent(file).ancestors().flat_map(|dir| ["tsconfig.json", "jsconfig.json"].map(|name| dir.join(name))) {
+        for path in parent(file)
+            .ancestors()
+            .flat_map(|dir| ["tsconfig.json", "jsconfig.json"].map(|name| dir.join(name)))
+        {
             if self.files.look_for(&path).is_none() {
                 continue;
             }
@@ -121,7 +128,8 @@ impl Resolver<'_> {
                 break;
             }
         }
-        self.warnings.extend(found.iter().flat_map(|config| &config.missing).cloned());
+        self.warnings
+            .extend(found.iter().flat_map(|config| &config.missing).cloned());
         Ok(found)
     }
 
@@ -157,10 +165,17 @@ impl Resolver<'_> {
         let configs = self.configs_of(from).unwrap_or_default();
         let aliased = configs.iter().find_map(|config| {
             // The pattern `*` fits the names of all packages too.
-            config.paths.as_ref()?.0.matching(name, Tie::First).filter(|(_, star)| *star != name)?;
+            config
+                .paths
+                .as_ref()?
+                .0
+                .matching(name, Tie::First)
+                .filter(|(_, star)| *star != name)?;
             let target = config.targets(name)?.into_iter().find(|path| !is_for_editors(path))?;
             let [target, config] = [&target, &config.file].map(|path| self.files.name(path));
-            Some(format!("there is no file {target}, which {name:?} means by the `paths` of {config}"))
+            Some(format!(
+                "there is no file {target}, which {name:?} means by the `paths` of {config}"
+            ))
         });
         match (aliased, configs.iter().find_map(|config| config.missing.first())) {
             (Some(why), _) => why,
@@ -173,12 +188,17 @@ impl Resolver<'_> {
         if let Some(known) = self.configs.get(file) {
             return Ok(Rc::clone(known));
         }
-        let mut config = Config { file: file.into(), ..Config::default() };
+        let mut config = Config {
+            file: file.into(),
+            ..Config::default()
+        };
         self.gather(file, parent(file), &mut config)?;
         let json = self.json(file)?;
         let references = json.iter().flat_map(|json| json.get("references").items());
         let references = references.filter_map(|one| one.get("path").text());
-        config.references = references.filter_map(|path| self.config_at(parent(file), path)).collect();
+        config.references = references
+            .filter_map(|path| self.config_at(parent(file), path))
+            .collect();
         Ok(Rc::clone(self.configs.entry(file.into()).or_insert(config.into())))
     }
 
@@ -205,7 +225,11 @@ impl Resolver<'_> {
             let paths = list.items().iter().filter_map(Json::text);
             paths.map(|path| placed(dir, home, path)).collect()
         };
-        let Coverage { files, include, exclude } = &mut merged.coverage;
+        let Coverage {
+            files,
+            include,
+            exclude,
+        } = &mut merged.coverage;
         for (key, patterns) in [("files", files), ("include", include), ("exclude", exclude)] {
             if let list @ Json::List(_) = config.get(key) {
                 *patterns = Some(all_placed(list));
