@@ -21,6 +21,19 @@ macro_rules! plugin {
 
 const VITE_PLUGIN: &[(&str, &str)] = plugin!("vite.mjs", "vite.d.mts", "vite-data.mjs");
 
+/// The types of imported data files, which the `index.ts` of each SDK brings along.
+const DATA: &[(&str, &str)] = &[
+    (
+        "attributes.d.ts",
+        include_str!("../../../../typescript/editor/attributes.d.ts.txt"),
+    ),
+    (
+        "endings.d.ts",
+        include_str!("../../../../typescript/editor/endings.d.ts"),
+    ),
+];
+const DATA_PACKAGE: &str = include_str!("../../../../typescript/editor/package.json");
+
 macro_rules! client {
     ($($name:literal),*) => { &[$(($name, include_str!(concat!("../../../../clients/typescript/src/", $name)))),*] };
 }
@@ -123,12 +136,23 @@ pub fn server_in_view(otherwise: &str) -> String {
 /// Writes the types of a project whose module has this name. A `tsconfig.json` that is there stays.
 pub fn write_for(script: &Script, name: &str, server: &str) -> anyhow::Result<()> {
     let dir = script.root.join(DIR);
-    for (folder, files) in [("sdk", rookery_script::SDK), ("client", CLIENT), ("", VITE_PLUGIN)] {
+    for (folder, files) in [
+        ("sdk", rookery_script::SDK),
+        ("client", CLIENT),
+        ("data", DATA),
+        ("", VITE_PLUGIN),
+    ] {
         for (file, text) in files {
+            let brought = if *file == "index.ts" {
+                "/// <reference types=\"../data\" />\n"
+            } else {
+                ""
+            };
             // The author's compiler may be of any version, with any options.
-            write(&dir.join(folder).join(file), format!("// @ts-nocheck\n{text}"))?;
+            write(&dir.join(folder).join(file), format!("// @ts-nocheck\n{brought}{text}"))?;
         }
     }
+    write(&dir.join("data/package.json"), DATA_PACKAGE)?;
     let game = format!(
         "// Written by `rookery dev`.\nimport type {{ ClientTypes, MatchTypes }} from \"./sdk/rookery.d.ts\";\nimport type * as script from {};\n\n\
          /** What the match and its clients say to each other. */\n\
