@@ -80,19 +80,33 @@ static JSValue file(JSContext *ctx, JSValueConst self, int argc, JSValueConst *a
     return JS_ToBool(ctx, argv[1]) ? JS_NewStringLen(ctx, (const char *)found.at, found.len) : JS_NewUint8ArrayCopy(ctx, found.at, found.len);
 }
 
+/* Puts a block of zeros at the head of a list. False without memory. */
+static bool push_zeros(void ***list, size_t len) {
+    void **volatile block = malloc(len);
+    if (!block) return false;
+    memset(block, 0, len);
+    *block = *list;
+    *list = block;
+    return true;
+}
+
 /* Megabytes of base64 and of code have passed through the heap. Zeros are left out of a component. */
 void webassembly_wipe(void) {
     sources_wipe_files();
     if (!has_asked) return;
-    void **last = NULL;
-    for (size_t pages = __builtin_wasm_memory_size(0); __builtin_wasm_memory_size(0) == pages;) {
-        void **volatile block = malloc(4 * PAGE);
-        if (!block) break;
-        memset(block, 0, 4 * PAGE);
-        *block = last;
-        last = block;
+    enum { PIECE = 4 * PAGE, HEADER = 16 };
+    void **pieces = NULL, **runs = NULL;
+    for (size_t pages = __builtin_wasm_memory_size(0); __builtin_wasm_memory_size(0) == pages && push_zeros(&pieces, PIECE);) {}
+    /* Adjacent pieces are taken again as one block, which also wipes the allocator's headers between them. */
+    for (size_t len = 0; pieces;) {
+        void **piece = pieces;
+        pieces = *piece;
+        bool is_first = (uintptr_t)pieces + PIECE + HEADER != (uintptr_t)piece;
+        free(piece);
+        len += PIECE + HEADER;
+        if (is_first) push_zeros(&runs, len - HEADER), len = 0;
     }
-    for (void **block; (block = last); free(block)) last = *block;
+    for (void **run; (run = runs); free(run)) runs = *run;
 }
 
 /* ---- Windows ---- */
@@ -118,11 +132,13 @@ static uint32_t number(JSValueConst value) {
 /* Moves the window at an address, with its size, to a block of a new size. Returns its address, or 0 without memory. */
 static JSValue move_window(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) {
     uint8_t *old = (uint8_t *)number(argv[0]);
-    size_t used = number(argv[1]), capacity = number(argv[2]);
+    size_t used = number(argv[1]), capacity = number(argv[2]), fresh_at = __builtin_wasm_memory_size(0) << 16;
     uint8_t *volatile moved = malloc(capacity);
     if (moved) {
         fill(moved, old, used);
-        fill(moved + used, NULL, capacity - used);
+        /* What the memory has just grown by is zero. Even reading it would map its pages, and each image would then compare them. */
+        size_t from = (size_t)moved + used, end = (size_t)moved + capacity;
+        if (from < fresh_at) fill(moved + used, NULL, (end < fresh_at ? end : fresh_at) - from);
         fill(old, NULL, used);
         free(old);
     }
