@@ -17,6 +17,7 @@ pub mod image;
 pub mod instance;
 pub mod limits;
 pub mod manifest;
+mod memo;
 pub mod module;
 pub mod preinit;
 pub mod profile;

@@ -14,6 +14,28 @@ const SPARE_PAGES = 32;
 /** Of the engine's addresses, half at most. */
 const PAGES_MAX = 1 << 15;
 
+/** A memory that begins with so many pages does not count against the top level's own memory. */
+const LARGE_PAGES = 256;
+
+/** The heap that is kept free below a window of twice that size. */
+const HEADROOM_BYTES = 16 << 20;
+
+/**
+ * Takes heap that the rest of the top level is to use. Matches share the pages below a large window, and each gets a copy of those above it
+ * (runtime/component/src/initial_memory.rs).
+ */
+function takeHeadroom(pages: number): ArrayBuffer | undefined {
+  if (pages < 2 * LARGE_PAGES) return undefined;
+  for (let bytes = HEADROOM_BYTES; bytes > 0; bytes -= HEADROOM_BYTES / 4) {
+    try {
+      return new ArrayBuffer(bytes);
+    } catch {
+      // The top level has less left.
+    }
+  }
+  return undefined;
+}
+
 /** A buffer that had the window's bytes would keep their address after they have moved. */
 const KEPT = Object.fromEntries(
   ["transfer", "transferToFixedLength", "transferToImmutable"].map((name) => {
@@ -50,9 +72,14 @@ export class Memory {
     if (initial !== initial >>> 0 || initial > (maximum ?? initial))
       throw new RangeError("a memory needs `initial` pages, up to `maximum`");
     this.#maximum = maximum;
-    if (!this.#resize(initial, SPARE_PAGES)) {
-      const limit = "and a script has 32 MiB for its top level. Take a build with a smaller initial memory";
-      throw new RangeError(refusal(`begins with ${Math.ceil(initial / 16)} MiB of memory, ${limit}`));
+    const headroom = takeHeadroom(initial);
+    const allow = { bytes: (initial + SPARE_PAGES + 1) * PAGE_BYTES };
+    const { error }: { error?: string } = initial < LARGE_PAGES ? {} : JSON.parse(engine.wasm.ask(JSON.stringify({ allow })));
+    const fits = !error && this.#resize(initial, SPARE_PAGES);
+    engine.wasm.detach(headroom);
+    if (!fits) {
+      const limit = error ?? "the script has used up the 32 MiB of its top level";
+      throw new RangeError(refusal(`begins with ${Math.ceil(initial / 16)} MiB of memory, and ${limit}`));
     }
   }
 

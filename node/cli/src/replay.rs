@@ -16,7 +16,7 @@ use rookery_hosting::recordings::whole::RecordingFile;
 use rookery_runtime::matches::machine::{Applied, Diverged};
 use rookery_runtime::matches::output::Output;
 use rookery_runtime::matches::recording::{Playback, UnplayableError};
-use rookery_runtime::wasm::{Engine, EngineConfig, Module};
+use rookery_runtime::wasm::Module;
 
 use super::logs::failure_lines;
 
@@ -99,7 +99,7 @@ impl Replay {
         file: &RecordingFile,
         out: &mut impl Write,
     ) -> anyhow::Result<(Playback, Result<String, Diverged>)> {
-        let (engine, chapters) = (Engine::new(EngineConfig::default())?, file.whole.chapters());
+        let (engine, chapters) = (rookery_tools::script::engine()?, file.whole.chapters());
         // The last moments of a match that is not recorded whole lack its start as a matter of course.
         let mut gaps = file.whole.gaps().into_iter().filter(|gap| gap.after > 0).peekable();
         let (mut modules, mut outcome) = (BTreeMap::<_, Module>::new(), None);

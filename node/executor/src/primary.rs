@@ -490,6 +490,10 @@ impl Primary {
                     let bytes = memory
                         .filter(|_| room.epoch() > rookery_ownership::row::FIRST_EPOCH)
                         .map_or(0, |memory| memory.used);
+                    // Of a package's large memory, a copy needs only the pages that the match has written.
+                    let image = room.game().history().and_then(|history| history.image());
+                    let image = image.filter(|_| bytes > rookery_runtime::wasm::Limits::default().memory_bytes);
+                    let bytes = image.map_or(bytes, |image| image.resident_bytes());
                     let start = room.game().part().start();
                     found = Some(match start.is_locked {
                         true => io.find_backup_for_locked(start.digest, bytes, except.as_ref()),

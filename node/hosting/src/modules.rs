@@ -31,7 +31,8 @@ use rookery_boxed::boxed;
 use rookery_config::signature::{KeyId, Keys, NotASignature, Signature, Untrusted};
 use rookery_protocol::Digest;
 use rookery_protocol::error::{ErrorCode, Refusal};
-use rookery_runtime::wasm::module::digest_of;
+use rookery_runtime::wasm::limits::lack_of_memory;
+use rookery_runtime::wasm::module::Hashed;
 use rookery_runtime::wasm::{Engine, Manifest, Module, ModuleError};
 use rookery_store::{ModuleLimits, ModulePut, ModuleRemoval, ModuleRow, NewModule, NewSignature, Store, StoreError};
 use tokio::sync::{Notify, OnceCell, oneshot};
@@ -133,7 +134,7 @@ enum Unusable {
     Refused(Refusal),
     /// The bytes match the digest, but no configured key has signed it.
     Untrusted {
-        component: Bytes,
+        component: Hashed,
         why: Untrusted,
     },
     /// The stored data is inconsistent: it was tampered with, or corrupted.
@@ -298,8 +299,8 @@ impl Modules {
             let message = format!("no module with digest {digest} is published");
             return Err(Refusal::new(ErrorCode::ModuleNotFound, message).into());
         };
-        let component = stored.component;
-        if hash(component.clone()).await? != digest {
+        let component = hash(stored.component).await?;
+        if component.digest() != digest {
             return Err(Unusable::Damaged("the stored bytes are not those of their digest"));
         }
         if let Err(why) = self.trust(&stored.module) {
@@ -328,9 +329,9 @@ impl Modules {
         self.inner.rules.keys.check(&row.digest, &signatures)
     }
 
-    async fn compile(&self, component: Bytes, work: ModuleWork) -> Result<Module, Refusal> {
+    async fn compile(&self, component: Hashed, work: ModuleWork) -> Result<Module, Refusal> {
         let engine = self.inner.engine.clone();
-        let compile = move || engine.compile(&component);
+        let compile = move || engine.compile_hashed(&component);
         let has_matches = (self.compiled().values()).any(|cell| cell.get().is_some_and(Module::is_shared));
         let compiled = match has_matches && !matches!(work, ModuleWork::Use) {
             true => beside_matches(compile).await?,
@@ -401,7 +402,8 @@ impl Modules {
             return Err(Refusal::new(ErrorCode::TooLarge, message).with("limit", *bytes_max));
         }
         let signature = self.read_signature(signature)?;
-        let digest = hash(component.clone()).await?;
+        let hashed = hash(component.clone()).await?;
+        let digest = hashed.digest();
         // The signature is checked before anything else is done with the bytes: an untrusted component is not even
         // compiled.
         let key = keys.check(&digest, &signature).map_err(|untrusted| {
@@ -409,12 +411,15 @@ impl Modules {
             Refusal::from(untrusted)
         })?;
         let asked = Instant::now();
-        let module = self.compile(component.clone(), ModuleWork::Publication).await?;
+        let module = self.compile(hashed, ModuleWork::Publication).await?;
         self.inner
             .metrics
             .module_compiled(ModuleWork::Publication, asked.elapsed());
         if let Some(reason) = module.lacks_images() {
             return Err(Refusal::new(ErrorCode::ModuleInvalid, UNUSABLE).with("reason", reason.remedy()));
+        }
+        if let Some(reason) = lack_of_memory(module.initial_memory_bytes(), self.inner.engine.match_memory_bytes()) {
+            return Err(Refusal::new(ErrorCode::ModuleInvalid, UNUSABLE).with("reason", reason));
         }
         let faults = Declared::faults_of(module.manifest());
         if module.has_backend() && !faults.is_empty() {
@@ -593,8 +598,8 @@ fn cut_short() -> Refusal {
     Refusal::new(ErrorCode::Internal, "working on the component was cut short")
 }
 
-async fn hash(component: Bytes) -> Result<Digest, Refusal> {
-    blocking(move || digest_of(&component)).await
+async fn hash(component: Bytes) -> Result<Hashed, Refusal> {
+    blocking(move || Hashed::new(component)).await
 }
 
 /// The error that a client gets when the store fails: `unavailable`, or `internal` if a retry would fail too.

@@ -222,10 +222,11 @@ impl Node {
         } = database::patiently(&config, &orders.end, register).await?;
         let enroll = || async { Ok(store.enroll(&local, &registration, config.matches.records_for).await?) };
         database::patiently(&config, &orders.end, enroll).await?;
-        let engine = Engine::new(EngineConfig {
+        let caches = EngineConfig {
             cache_dir: Some(config.node.data_dir.join("modules")),
             shared_cache_dir: Some(config.engines_dir()),
-        })?;
+        };
+        let engine = Engine::with_match_memory(caches, config.limits.match_memory.bytes())?;
         let modules = Modules::new(engine, store.clone(), module_rules(&config), Arc::clone(&metrics));
         database::patiently(&config, &orders.end, || async {
             Ok(modules.add_missing_boards().await?)

@@ -106,8 +106,9 @@ pub struct StoredModule {
 const SIGNATURES_MAX: u64 = 16;
 
 const INSERT: Sql = Sql::both(
-    "insert into modules (digest, name, version, manifest, component, published_at)
-     values ($1, $2, $3, $4, $5, (select now_ms from clock)) on conflict do nothing returning digest",
+    "insert into modules (digest, name, version, manifest, component, published_at, previous)
+     values ($1, $2, $3, $4, $5, (select now_ms from clock), (select digest from module_heads where name = $2))
+     on conflict do nothing returning digest",
 );
 
 /// Counts for the limits. Two modules that are published at the same moment may both pass, and exceed a limit by one.
@@ -122,7 +123,7 @@ const SET_HEAD: Sql = Sql::both(
      on conflict (name) do update set digest = excluded.digest, published_at = excluded.published_at",
 );
 
-/// Runs before the head is set.
+/// Runs before the head is set, and only for a component that is published again: SQLite writes the whole row anew.
 const SET_PREVIOUS: Sql = Sql::both(
     "update modules set previous = (select digest from module_heads where name = $1)
      where digest = $2 and exists (select 1 from module_heads where name = $1 and digest <> $2)",
@@ -179,7 +180,7 @@ const DELETE: Sql = Sql::both("delete from modules where digest = $1");
 macro_rules! columns {
     ($join:literal) => {
         concat!(
-            "m.digest, m.name, m.version, m.manifest, m.published_at, cast(length(m.component) as bigint) as bytes,
+            "m.digest, m.name, m.version, m.manifest, cast(length(m.component) as bigint) as bytes,
          exists (select 1 from module_heads h where h.name = m.name and h.digest = m.digest) as is_head,
          (select ",
             $join,
@@ -189,12 +190,22 @@ macro_rules! columns {
     };
 }
 
-/// A statement that reads modules.
+/// A statement that reads modules. In SQLite `published_at` lies behind all pages of the component, so it is taken from the index
+/// `modules_name`. A statement that goes `by_name` uses that index anyway.
 macro_rules! read {
+    (by_name $rest:literal) => {
+        read!("m.published_at", $rest)
+    };
     ($rest:literal) => {
+        read!(
+            "(select i.published_at from modules i where i.name = m.name and +i.rowid = m.rowid)",
+            $rest
+        )
+    };
+    ($time:literal, $rest:literal) => {
         Sql {
-            sqlite: concat!("select ", columns!("group_concat"), $rest),
-            postgres: concat!("select ", columns!("string_agg"), $rest),
+            sqlite: concat!("select ", $time, " as published_at, ", columns!("group_concat"), $rest),
+            postgres: concat!("select m.published_at, ", columns!("string_agg"), $rest),
         }
     };
 }
@@ -203,12 +214,12 @@ const READ: Sql = read!(", m.component from modules m where m.digest = $1");
 const READ_HEAD: Sql = read!(" from module_heads n join modules m on m.digest = n.digest where n.name = $1");
 const READ_VERSION: Sql = read!(" from modules m where m.name = $1 and m.digest = $2");
 const READ_PREVIOUS: Sql = read!(
-    " from modules n join modules m on m.name = n.name and m.digest <> n.digest
+    by_name " from modules n join modules m on m.name = n.name and m.digest <> n.digest
       where n.digest = $1 and (m.digest = n.previous or m.published_at < n.published_at)
       order by case when m.digest = n.previous then 0 else 1 end, m.published_at desc limit 1"
 );
 const LIST_HEADS: Sql = read!(" from module_heads n join modules m on m.digest = n.digest order by m.digest");
-const LIST: Sql = read!(" from modules m order by m.name, m.published_at, m.digest");
+const LIST: Sql = read!(by_name " from modules m order by m.name, m.published_at, m.digest");
 
 #[boxed]
 impl Store {
@@ -251,9 +262,11 @@ impl Store {
                 module.component.to_vec(),
             ];
             let is_new = !transaction.large_rows(&INSERT, args).await?.is_empty();
-            transaction
-                .rows(&SET_PREVIOUS, args![module.name.as_str(), digest.as_str()])
-                .await?;
+            if !is_new {
+                transaction
+                    .rows(&SET_PREVIOUS, args![module.name.as_str(), digest.as_str()])
+                    .await?;
+            }
             transaction
                 .rows(&SET_HEAD, args![module.name.as_str(), digest.as_str()])
                 .await?;

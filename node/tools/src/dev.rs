@@ -127,12 +127,12 @@ struct Publisher {
 impl Publisher {
     fn new(config: &Config) -> anyhow::Result<Self> {
         // The check compiles the component into the node's cache, so the node need not compile it again.
-        let cache_dir = Some(config.node.data_dir.join("modules"));
+        let caches = EngineConfig {
+            cache_dir: Some(config.node.data_dir.join("modules")),
+            shared_cache_dir: Some(config.engines_dir()),
+        };
         Ok(Self {
-            engine: Engine::new(EngineConfig {
-                cache_dir,
-                shared_cache_dir: Some(config.engines_dir()),
-            })?,
+            engine: Engine::with_match_memory(caches, config.limits.match_memory.bytes())?,
             token: rookery_server::ops_token(config).map(str::to_owned),
             client: None,
         })

@@ -15,6 +15,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use rookery_config::text;
 use rookery_hosting::declared::Declared;
+use rookery_runtime::wasm::limits::INITIAL_MEMORY_BYTES_MAX;
 use rookery_runtime::wasm::preinit::Budget;
 use rookery_runtime::wasm::{Engine, EngineConfig, Finding, Report, Severity};
 use rookery_script::{Cache, ENGINE, Project, is_script};
@@ -103,10 +104,11 @@ pub fn engines_dir() -> Option<PathBuf> {
 
 /// For commands. It compiles the engine of scripts once for each user.
 pub fn engine() -> anyhow::Result<Engine> {
-    Ok(Engine::new(EngineConfig {
+    let caches = EngineConfig {
         cache_dir: None,
         shared_cache_dir: engines_dir(),
-    })?)
+    };
+    Ok(Engine::with_match_memory(caches, INITIAL_MEMORY_BYTES_MAX)?)
 }
 
 /// Checks a component as [`Engine::check`] does, and also the declarations of its backend.

@@ -70,7 +70,29 @@ impl From<BinaryReaderError> for OutOfBounds {
 
 /// Checks a component against the limits.
 pub fn check(component: &[u8]) -> Result<(), OutOfBounds> {
+    check_knowing(component, |_| None)
+}
+
+/// The proof that each function of a core module is within the limits, with what they count for together.
+#[derive(Debug, Clone, Copy)]
+pub struct CheckedCode {
+    block_locals: u64,
+}
+
+/// Checks the functions of one core module, which is nearly all the work of [`check`].
+pub fn check_code(module: &[u8]) -> Result<CheckedCode, OutOfBounds> {
+    count(module, |_| None).map(|Totals { block_locals, .. }| CheckedCode { block_locals })
+}
+
+/// Does what [`check`] does, without reading the functions of those core modules whose [`check_code`] is `known`.
+pub fn check_knowing(component: &[u8], known: impl Fn(&[u8]) -> Option<CheckedCode>) -> Result<(), OutOfBounds> {
+    count(component, known)?.check()
+}
+
+fn count(component: &[u8], known: impl Fn(&[u8]) -> Option<CheckedCode>) -> Result<Totals, OutOfBounds> {
     let mut totals = Totals::default();
+    // Set while a core module is being read whose code is known.
+    let mut checked = None;
     // The component or module that is being read, and those around it, outermost first.
     let mut scopes: Vec<Scope> = Vec::new();
     for payload in Parser::new(0).parse_all(component) {
@@ -80,8 +102,16 @@ pub fn check(component: &[u8]) -> Result<(), OutOfBounds> {
                 Encoding::Module => Scope::Module(CoreModule::default()),
                 Encoding::Component => Scope::Component,
             }),
+            Payload::ModuleSection { unchecked_range, .. } if is_at_top => {
+                checked = component
+                    .get(unchecked_range)
+                    .filter(|it| Parser::is_core_wasm(it))
+                    .and_then(&known);
+            }
+            Payload::CodeSectionEntry(_) if checked.is_some() => {}
             Payload::End(_) => {
-                if let Some(Scope::Module(module)) = scopes.pop() {
+                if let Some(Scope::Module(mut module)) = scopes.pop() {
+                    module.block_locals += checked.take().map_or(0, |code| code.block_locals);
                     // Below it is only the component itself.
                     totals.module(module, scopes.len() == 1);
                 }
@@ -100,7 +130,7 @@ pub fn check(component: &[u8]) -> Result<(), OutOfBounds> {
             },
         }
     }
-    totals.check()
+    Ok(totals)
 }
 
 /// Whether core modules come from elsewhere than the component's own sections. Module indices then do not match our
@@ -294,7 +324,10 @@ mod tests {
     use super::*;
 
     fn checked(wat: &str) -> Result<(), OutOfBounds> {
-        check(&wat::parse_str(wat).unwrap())
+        let component = wat::parse_str(wat).unwrap();
+        let verdict = check(&component);
+        assert_eq!(check_knowing(&component, |module| check_code(module).ok()), verdict);
+        verdict
     }
 
     fn component(module: &str, instances: usize) -> String {

@@ -9,13 +9,13 @@ use std::convert::Infallible;
 use rookery_wasm_packages::{ENGINE, Instantiated, Package, starter};
 use wasm_encoder::reencode::{Error, Reencode, ReencodeComponent};
 use wasm_encoder::{
-    CodeSection, Component, ComponentSectionId, ConstExpr, DataSection, Encode, EntityType, ExportKind, ExportSection,
-    Function, FunctionSection, InstanceSection, MemorySection, Module, ModuleArg, ModuleSection, RawSection, SectionId,
-    TypeSection, ValType,
+    CodeSection, Component, ComponentSectionId, Encode, EntityType, ExportKind, ExportSection, Function,
+    FunctionSection, InstanceSection, Module, ModuleArg, RawSection, SectionId, TypeSection, ValType,
 };
 use wasmparser::{BinaryReader, DataKind, DataSectionReader, Instance, MemorySectionReader, Operator, Parser};
 
 use crate::componentize_with;
+use crate::initial_memory::InitialMemory;
 use crate::sections::{HEADER_BYTES, MARK, append_section, plain_memory, sections};
 
 /// How the code imports the memory.
@@ -111,12 +111,9 @@ impl Interpreter {
         compiled: Option<&[u8]>,
         packages: &[Instantiated<'_>],
     ) -> anyhow::Result<Vec<u8>> {
-        let mut with_memory = Module::new();
-        with_memory.section(MemorySection::new().memory(plain_memory(memory.len() as u64 >> 16)));
-        with_memory.section(ExportSection::new().export(MEMORY.1, ExportKind::Memory, 0));
-        with_memory.section(&self.data(memory));
-        let mut component = Component::new();
-        component.section(&ModuleSection(&with_memory));
+        let InitialMemory { mapped, copied } = InitialMemory::of(memory, self.data_at);
+        let (mut component, id) = (Component::new(), ComponentSectionId::CoreModule as u8);
+        component.section(&RawSection { id, data: &mapped });
         component.section(InstanceSection::new().instantiate::<_, &str>(0, []));
         let mut copy = BehindMemory {
             code: Some(&self.code),
@@ -127,12 +124,14 @@ impl Interpreter {
         copy.parse_component(&mut component, Parser::new(0), &self.whole)?;
         let (mut modules, mut instances) = (copy.modules.., copy.instances..);
         let mut add = |data: &[u8], mut imports: Vec<_>| {
-            let id = ComponentSectionId::CoreModule as u8;
             component.section(&RawSection { id, data });
             imports.push((ENGINE, ModuleArg::Instance(copy.code_instance)));
             component.section(InstanceSection::new().instantiate(modules.next().unwrap_or_default(), imports));
             ModuleArg::Instance(instances.next().unwrap_or_default())
         };
+        if let Some(copied) = copied {
+            add(&copied, vec![(MEMORY.0, ModuleArg::Instance(0))]);
+        }
         if let Some(compiled) = compiled {
             add(compiled, Vec::new());
         }
@@ -144,26 +143,6 @@ impl Interpreter {
             add(&starter(packages), all);
         }
         Ok(component.finish())
-    }
-
-    /// Without the stack, and without the blocks that have only zeros.
-    fn data(&self, memory: &[u8]) -> DataSection {
-        static ZEROS: [u8; 1 << 10] = [0; _];
-        let (mut data, mut at) = (DataSection::new(), self.data_at.min(memory.len()));
-        let blocks = memory[at..].chunks(ZEROS.len());
-        let blocks: Vec<_> = blocks.map(|block| (block.len(), ZEROS.starts_with(block))).collect();
-        for run in blocks.chunk_by(|one, next| one.1 == next.1) {
-            let len: usize = run.iter().map(|(len, _)| len).sum();
-            if let [(_, false), ..] = run {
-                data.active(
-                    0,
-                    &ConstExpr::i32_const(at as i32),
-                    memory[at..at + len].iter().copied(),
-                );
-            }
-            at += len;
-        }
-        data
     }
 }
 

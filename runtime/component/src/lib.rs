@@ -4,6 +4,7 @@
 pub mod bounds;
 pub mod build;
 mod componentize;
+pub mod initial_memory;
 pub mod interpreter;
 pub mod sections;
 

@@ -11,7 +11,7 @@
 //! Invariants: the author's bytes are not changed (the digest is theirs; the extended component is never stored), the
 //! component's behaviour does not change, and all state that can change is captured, or the component is refused.
 
-use rookery_component::sections::{HEADER_BYTES, append_section, sections};
+use rookery_component::sections::{HEADER_BYTES, MARK, append_section, sections};
 use wasm_encoder::{
     Alias, BlockType, CanonicalFunctionSection, CanonicalOption, CodeSection, ComponentAliasSection,
     ComponentExportKind, ComponentExportSection, ComponentImportSection, ComponentInstanceSection, ComponentSection,
@@ -23,7 +23,8 @@ use wasmparser::BinaryReader;
 
 mod survey;
 
-use survey::{CoreModule, IndexSpaces, NumberType, Piece, Survey, survey};
+pub(super) use survey::{CoreModule, core_module};
+use survey::{IndexSpaces, NumberType, Piece, Survey, survey};
 
 /// Increase it with every change of what [`append`] or `shared_code` produces. Compiled code of another version is not used.
 pub(super) const VERSION: u32 = 3;
@@ -134,12 +135,24 @@ const STATE_MAX: usize = 50_000;
 
 /// Appends the accessor to a component.
 pub(super) fn append(component: &[u8]) -> Result<Accessor, NotCapturable> {
-    let survey = survey(component)?;
+    append_without(component, |_| None)
+}
+
+/// Appends the accessor, and leaves nothing but [`MARK`] of each core module that is `known`. The caller has to replace those.
+pub(super) fn append_without<'a>(
+    component: &'a [u8],
+    known: impl FnMut(&'a [u8]) -> Option<CoreModule>,
+) -> Result<Accessor, NotCapturable> {
+    let survey = survey(component, known)?;
     let mut bytes = Vec::with_capacity(component.len() + 4_096);
     let mut modules = survey.modules.iter();
     for piece in &survey.pieces {
         match piece {
             Piece::Raw(raw) => bytes.extend_from_slice(raw),
+            Piece::Known => {
+                modules.next();
+                append_section(&mut bytes, 1, MARK);
+            }
             Piece::Module(module) => {
                 let defined = modules.next().expect("a module was surveyed for each of these pieces");
                 let exporting = with_state_exports(module, defined)?;
@@ -172,7 +185,7 @@ const AFTER_EXPORTS: [u8; 5] = [8, 9, 10, 11, 12];
 const EXPORTS: u8 = 7;
 
 /// A core module with additional exports of the memories and mutable globals that it defines.
-fn with_state_exports(module: &[u8], defined: &CoreModule) -> Result<Vec<u8>, NotCapturable> {
+pub(super) fn with_state_exports(module: &[u8], defined: &CoreModule) -> Result<Vec<u8>, NotCapturable> {
     let count = (defined.memories.len() + defined.globals.len()) as u32;
     if count == 0 {
         return Ok(module.to_vec());

@@ -11,15 +11,22 @@ use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
 use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
+use rookery_component::sections::sections;
 use rookery_protocol::Digest;
 use tracing::{debug, warn};
+use wasm_encoder::{ComponentSectionId, SectionId};
 use wasmtime::component::Component;
 
 use self::directory::Directory;
 use super::accessor;
 
-/// Of one directory. A version of a script with a physics engine leaves 25 MiB, and `rookery dev` makes one for each save.
+/// Of one directory. A compiled script with a physics engine leaves some 25 MiB.
 const BYTES_MAX: u64 = 2 << 30;
+
+/// A component with less code and more data than this, such as an interpreted script with packages, is compiled about as fast as its file
+/// would be read and verified, and faster than it would be written. Its file has no code, and only says that it has been compiled.
+const TRIVIAL_CODE_BYTES: usize = 4 << 10;
+const BULKY_DATA_BYTES: usize = 2 << 20;
 
 /// A directory of `.cwasm` files.
 #[derive(Debug)]
@@ -53,7 +60,7 @@ impl Cache {
         }
         let code = C::compile(engine, binary)?;
         if let Some(cache) = cache {
-            cache.store(digest, &code);
+            cache.store(digest, Some(&code).filter(|_| !is_mostly_data(binary)));
         }
         Ok(code)
     }
@@ -78,6 +85,9 @@ impl Cache {
             warn!(path = %path.display(), "compiled module is damaged, compiling it again");
             return None;
         };
+        if code.0.is_empty() {
+            return None;
+        }
         match C::from_cache(engine, code) {
             Ok(code) => Some(code),
             Err(error) => {
@@ -93,10 +103,10 @@ impl Cache {
     }
 
     /// Stores compiled code. A failure only costs the next start a compilation, so it is logged and ignored.
-    fn store(&self, digest: Digest, code: &impl Code) {
+    fn store(&self, digest: Digest, code: Option<&impl Code>) {
         let path = self.dir.path().join(self.name(digest));
         let written = code
-            .to_cache()
+            .map_or(Ok(Vec::new()), Code::to_cache)
             .map_err(io::Error::other)
             .and_then(|code| self.write(&path, &code));
         if let Err(error) = written {
@@ -118,6 +128,24 @@ impl Cache {
     fn name(&self, digest: Digest) -> String {
         format!("{digest}-{:016x}.cwasm", self.build)
     }
+}
+
+fn is_mostly_data(binary: &[u8]) -> bool {
+    fn within(binary: &[u8], wanted: u8) -> impl Iterator<Item = &[u8]> {
+        let all = sections(binary).unwrap_or_default().into_iter();
+        all.filter_map(move |(id, section)| (id == wanted).then_some(section))
+    }
+    let bytes_of = |id: SectionId| -> usize {
+        let modules = within(binary, ComponentSectionId::CoreModule as u8);
+        modules
+            .flat_map(|module| within(module, id as u8))
+            .map(<[u8]>::len)
+            .sum()
+    };
+    wasmparser::Parser::is_component(binary)
+        && within(binary, ComponentSectionId::Component as u8).next().is_none()
+        && bytes_of(SectionId::Code) < TRIVIAL_CODE_BYTES
+        && bytes_of(SectionId::Data) > BULKY_DATA_BYTES
 }
 
 /// What came out of [`Code::to_cache`] of this product, and is intact.

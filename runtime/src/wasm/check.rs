@@ -10,9 +10,9 @@ use rookery_protocol::{Digest, MatchId, NodeName, PlayerId, SessionId};
 
 use super::engine::Engine;
 use super::host::LogLevel;
-use super::limits::Limits;
+use super::limits::{Limits, ample_memory_bytes, lack_of_default_memory};
 use super::manifest::{CPU_KEYS, Manifest};
-use super::module::digest_of;
+use super::module::{Module, digest_of};
 use crate::matches::event::{Attachment, Event, Occupant, Outcome, Topic, TrapKind};
 use crate::matches::machine::{Applied, Match};
 use crate::matches::part::{Admission, StartRecord};
@@ -82,7 +82,7 @@ fn check(engine: &Engine, component: &[u8]) -> Report {
         manifest: None,
         findings: Vec::new(),
     };
-    let module = match engine.compile(component) {
+    let module = match Module::compile(engine, component, report.digest) {
         Ok(module) => module,
         Err(error) => {
             report.findings.push(Finding {
@@ -111,10 +111,15 @@ fn check(engine: &Engine, component: &[u8]) -> Report {
         severity: Severity::Warning,
         text,
     }));
+    let mut start = StartRecord::new(MatchId::from_u128(0), &module, 1, 0);
+    if let Some(text) = lack_of_default_memory(module.initial_memory_bytes()) {
+        let severity = Severity::Warning;
+        report.findings.push(Finding { severity, text });
+        start.limits.memory_bytes = ample_memory_bytes(module.initial_memory_bytes());
+    }
     if !module.manifest().has_match() {
         return report;
     }
-    let start = StartRecord::new(MatchId::from_u128(0), &module, 1, 0);
     match Match::create(&module, start) {
         Ok(game_match) => DryRun {
             manifest: module.manifest(),

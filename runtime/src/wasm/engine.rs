@@ -5,12 +5,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rookery_component::initial_memory::SPARSE_IMAGE_BYTES_MAX;
 use rookery_protocol::Digest;
 
 use super::cache::Cache;
 use super::instance::Spare;
-use super::limits::WASM_STACK_BYTES;
-use super::module::{Module, ModuleError};
+use super::limits::{Limits, WASM_STACK_BYTES};
+use super::memo::Memo;
+use super::module::{Hashed, Module, ModuleError, digest_of};
+use super::preinit::ReadPackage;
 use super::shared_code::SharedCode;
 use super::spares::{Spares, Use};
 use super::ticker::{Running, Ticker};
@@ -44,6 +47,8 @@ struct Shared {
     ticker: Arc<Ticker>,
     cache: Option<Cache>,
     shared_code: SharedCode,
+    packages: Memo<ReadPackage>,
+    match_memory_bytes: u64,
     spares: [Spares<Spare>; 2],
 }
 
@@ -67,6 +72,12 @@ pub enum EngineError {
 
 impl Engine {
     pub fn new(config: EngineConfig) -> Result<Engine, EngineError> {
+        Self::with_match_memory(config, Limits::default().memory_bytes)
+    }
+
+    /// Makes an engine for a node with this `limits.match_memory`. It compiles modules that begin with up to so much memory, or with up to
+    /// the default if that is more.
+    pub fn with_match_memory(config: EngineConfig, match_memory_bytes: u64) -> Result<Engine, EngineError> {
         let wasmtime =
             wasmtime::Engine::new(&settings()).map_err(|error| EngineError::Unsupported(format!("{error:#}")))?;
         let ticker = Ticker::start(wasmtime.weak()).map_err(EngineError::Thread)?;
@@ -78,6 +89,8 @@ impl Engine {
                 ticker,
                 cache,
                 shared_code,
+                packages: Memo::new(),
+                match_memory_bytes,
                 spares: [Use::Match, Use::Function].map(Spares::new),
             }),
         })
@@ -86,7 +99,16 @@ impl Engine {
     /// Compiles a component, or loads it from the cache, and asks it for its manifest. Blocks for tens of milliseconds
     /// up to many seconds, so do not call it on an IO thread.
     pub fn compile(&self, component: &[u8]) -> Result<Module, ModuleError> {
-        Module::compile(self, component)
+        Module::compile(self, component, digest_of(component))
+    }
+
+    /// Does what [`Engine::compile`] does, without computing the digest again.
+    pub fn compile_hashed(&self, component: &Hashed) -> Result<Module, ModuleError> {
+        Module::compile(self, component.bytes(), component.digest())
+    }
+
+    pub fn match_memory_bytes(&self) -> u64 {
+        self.shared.match_memory_bytes
     }
 
     /// Whether the cache has compiled code of this component, from this process or an earlier one.
@@ -104,6 +126,10 @@ impl Engine {
 
     pub(super) fn shared_code(&self) -> &SharedCode {
         &self.shared.shared_code
+    }
+
+    pub(super) fn packages(&self) -> &Memo<ReadPackage> {
+        &self.shared.packages
     }
 
     pub(super) fn spares(&self, purpose: Use) -> &Spares<Spare> {
@@ -137,7 +163,7 @@ fn settings() -> wasmtime::Config {
     config.allocation_strategy(wasmtime::InstanceAllocationStrategy::OnDemand);
     config.memory_init_cow(true);
     // A script's initial memory has holes where its packages have theirs. Without an image of it, each match would copy the rest.
-    config.memory_guaranteed_dense_image_size(40 << 20);
+    config.memory_guaranteed_dense_image_size(SPARSE_IMAGE_BYTES_MAX as u64);
     config.memory_reservation(MEMORY_RESERVATION_BYTES);
     // Hints only move code aside. Compiled scripts mark their slow paths so.
     config.wasm_branch_hinting(true);

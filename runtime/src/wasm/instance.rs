@@ -16,6 +16,7 @@ use super::host::HostState;
 use super::host::bindings::{MatchLogic, MatchLogicIndices};
 use super::image::Image;
 use super::image::capture::{Access, Capture};
+use super::limits::lack_of_memory;
 use super::spares::Use;
 use super::stack::{Chain, Stack};
 use super::ticker::TICK;
@@ -87,13 +88,17 @@ impl Instance {
         store.set_hostcall_fuel(fuel(bytes_out));
         store.epoch_deadline_callback(check_time);
         // A component may run code while it is instantiated, so this has the budgets of a call.
-        let (component, guest) = with_budgets(engine, &mut store, |store| {
+        let made = with_budgets(engine, &mut store, |store| {
             let component = template.pre.instantiate(&mut *store)?;
             Ok((component, template.indices.load(store, &component)?))
-        })?;
+        });
+        let limit = store.data().part.start.limits.memory_bytes;
+        if let Some(advice) = lack_of_memory(store.data().guard.initial_bytes, limit) {
+            return Err(Failure::new(TrapKind::Memory, advice));
+        }
+        let (component, guest) = made?;
         // With other limits the instance would have been different, and fresh instances must be the same everywhere.
         if store.data().guard.memory_refused {
-            let limit = store.data().part.start.limits.memory_bytes;
             let message = format!("was refused memory beyond {limit} bytes while it was instantiated");
             return Err(Failure::new(TrapKind::Memory, message));
         }

@@ -10,6 +10,36 @@ use super::manifest::Manifest;
 /// The guest's stack. An executor thread needs this much, and some 256 KiB for the host's own frames.
 pub const WASM_STACK_BYTES: usize = 512 << 10;
 
+/// The most memory with which a script's match can begin. Commands allow any module so much, since they do not know the operator's limit.
+pub const INITIAL_MEMORY_BYTES_MAX: u64 = 1 << 30;
+
+/// A value of `limits.match_memory` that leaves room to a match that begins with so much memory.
+pub(super) fn ample_memory_bytes(initial_bytes: u64) -> u64 {
+    (initial_bytes + (16 << 20)).next_multiple_of(64 << 20)
+}
+
+/// Says what to do, if a match begins with more memory than this limit allows.
+pub fn lack_of_memory(initial_bytes: u64, limit_bytes: u64) -> Option<String> {
+    let limit = format!("{} MiB", limit_bytes as f64 / f64::from(1 << 20));
+    (initial_bytes > limit_bytes).then(|| memory_advice(initial_bytes, &limit))
+}
+
+/// Says what to do, if a match begins with more memory than a node with default settings allows.
+pub(super) fn lack_of_default_memory(initial_bytes: u64) -> Option<String> {
+    let limit_bytes = Limits::default().memory_bytes;
+    (initial_bytes > limit_bytes)
+        .then(|| memory_advice(initial_bytes, &format!("{} MiB by default", limit_bytes >> 20)))
+}
+
+fn memory_advice(initial_bytes: u64, limit: &str) -> String {
+    format!(
+        "a match begins with {} MiB of memory, and limits.match_memory is {limit}: write `match_memory = \"{}MiB\"` under `[limits]` in \
+         each node's configuration, and in world.toml for `rookery dev`",
+        initial_bytes.div_ceil(1 << 20),
+        ample_memory_bytes(initial_bytes) >> 20
+    )
+}
+
 /// The budgets of a match. Those "per call" start anew with each call of an export.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

@@ -4,8 +4,9 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use ring::digest::{SHA256, digest};
-use rookery_component::bounds::{self, OutOfBounds};
+use rookery_component::bounds::OutOfBounds;
 use rookery_protocol::client::PayloadCodec;
 use rookery_protocol::{Digest, MatchId};
 use rookery_state::Schema;
@@ -23,10 +24,11 @@ use super::image::Image;
 use super::image::capture::{Access, Capture, add_to_linker};
 use super::instance::{Instance, Template};
 use super::manifest::{Durability, Manifest};
-use super::shared_code;
+use super::shared_code::{self, Prepared};
 use super::spares::Use;
 use super::stack::{self, Chain, Place};
 use super::trap::{FRAMES_MAX, Failure};
+use crate::matches::event::TrapKind;
 use crate::matches::part::{HostPart, StartRecord};
 
 /// The package whose interfaces a component may import.
@@ -42,6 +44,7 @@ struct Inner {
     template: Template,
     digest: Digest,
     manifest: Manifest,
+    initial_memory_bytes: u64,
     schema: Option<Arc<Schema>>,
     has_backend: bool,
     has_join_gate: bool,
@@ -87,7 +90,7 @@ pub enum ModuleError {
     Compile(String),
     #[error("the component does not fit the world rookery:game/match-logic: {0}")]
     World(String),
-    #[error("describe failed: {0}")]
+    #[error("{}", describe_text(.0))]
     Describe(#[source] Failure),
     /// Not the component's fault: the machine has no room for one instance.
     #[error("this machine has no memory or mappings left for the component: {0}")]
@@ -97,32 +100,33 @@ pub enum ModuleError {
 }
 
 impl Module {
-    pub(super) fn compile(engine: &Engine, bytes: &[u8]) -> Result<Module, ModuleError> {
+    pub(super) fn compile(engine: &Engine, bytes: &[u8], digest: Digest) -> Result<Module, ModuleError> {
         let Imports { is_synced, has_backend } = imports(bytes)?;
-        let digest = digest_of(bytes);
         // Cached code passed this check when it was compiled.
         if !engine.has_compiled(digest) {
-            bounds::check(bytes).map_err(|error| match error {
+            engine.shared_code().check_bounds(bytes).map_err(|error| match error {
                 OutOfBounds::Malformed(why) => ModuleError::Compile(why),
                 error => ModuleError::OutOfBounds(error),
             })?;
         }
-        let accessor = accessor::append(bytes);
-        let shown = accessor.as_ref().map_or(bytes, |accessor| &accessor.component);
-        let split = engine.shared_code().split(engine.wasmtime(), shown);
-        let shown = split.as_ref().map_or(shown, |split| &split.component);
-        let component: Component = Cache::load_or_compile(engine.cache(), engine.wasmtime(), digest, shown)
+        let Prepared {
+            component,
+            codes,
+            layout,
+        } = engine.shared_code().prepare(engine.wasmtime(), bytes);
+        let component: Component = Cache::load_or_compile(engine.cache(), engine.wasmtime(), digest, &component)
             .map_err(|error| ModuleError::Compile(format!("{error:#}")))?;
-        let is_interpreter = split.is_some();
-        let template = link(engine, &component, &split.map(|split| split.codes).unwrap_or_default())
-            .map_err(|error| ModuleError::World(format!("{error:#}")))?;
+        let is_interpreter = !codes.is_empty();
+        let template = link(engine, &component, &codes).map_err(|error| ModuleError::World(format!("{error:#}")))?;
         // A temporary instance. Whatever it does besides returning its manifest is discarded.
         let mut start = StartRecord::of_manifest(MatchId::from_u128(0), &Manifest::unknown(), digest, 0, 0);
         // An instance that is being made cannot give way to other matches.
         start.limits.set_cpu_us(GIVE_WAY_AFTER.as_micros() as u64);
+        start.limits.memory_bytes = start.limits.memory_bytes.max(engine.match_memory_bytes());
         let mut fresh = Instance::new(&template, None, HostPart::new(start), Use::Match).map_err(describe_error)?;
-        let capture = match accessor {
-            Ok(accessor) => capture(&component, digest, &accessor.layout, &mut fresh)?,
+        let initial_memory_bytes = fresh.state().guard.memory_bytes();
+        let capture = match layout {
+            Ok(layout) => capture(&component, digest, &layout, &mut fresh)?,
             Err(reason) => Err(reason),
         };
         let manifest: Manifest = fresh
@@ -146,6 +150,7 @@ impl Module {
                 digest,
                 has_join_gate: has_backend && manifest.declares_join_gate(),
                 manifest,
+                initial_memory_bytes,
                 schema: schema.flatten(),
                 has_backend,
                 capture,
@@ -175,6 +180,11 @@ impl Module {
 
     pub fn digest(&self) -> Digest {
         self.inner.digest
+    }
+
+    /// The memory with which each of its matches begins, touched or not.
+    pub fn initial_memory_bytes(&self) -> u64 {
+        self.inner.initial_memory_bytes
     }
 
     /// Why images of its matches cannot be taken, if the author has not declined images.
@@ -226,7 +236,8 @@ impl Module {
 
     /// What these places of an interpreter's frames are in the author's files, each or none. A fresh instance is asked.
     pub(crate) fn name_places(&self, places: &[u32]) -> Vec<Option<Place>> {
-        let start = StartRecord::of_manifest(MatchId::from_u128(0), self.manifest(), self.digest(), 0, 0);
+        let mut start = StartRecord::of_manifest(MatchId::from_u128(0), self.manifest(), self.digest(), 0, 0);
+        start.limits.memory_bytes = start.limits.memory_bytes.max(self.engine().match_memory_bytes());
         let mut fresh = self.instantiate(HostPart::new(start)).ok();
         let name = |some: &[u32]| {
             let lines = fresh.as_mut().map(|fresh| ask_stack(fresh, some)).unwrap_or_default();
@@ -278,6 +289,24 @@ fn ask_stack(fresh: &mut Instance, places: &[u32]) -> Vec<String> {
 pub fn digest_of(component: &[u8]) -> Digest {
     let bytes = digest(&SHA256, component);
     Digest(bytes.as_ref().try_into().expect("SHA-256 has 32 bytes"))
+}
+
+/// A component with its digest, which is computed once.
+#[derive(Debug, Clone)]
+pub struct Hashed(Digest, Bytes);
+
+impl Hashed {
+    pub fn new(component: Bytes) -> Self {
+        Self(digest_of(&component), component)
+    }
+
+    pub fn digest(&self) -> Digest {
+        self.0
+    }
+
+    pub fn bytes(&self) -> &Bytes {
+        &self.1
+    }
 }
 
 /// Refuses core modules and components with foreign imports, before anything is compiled. Of the imports, only those of
@@ -355,6 +384,13 @@ fn link(engine: &Engine, component: &Component, shared: &[wasmtime::Module]) -> 
         pre,
         indices,
     })
+}
+
+fn describe_text(failure: &Failure) -> String {
+    match failure.kind == TrapKind::Memory {
+        true => format!("it needs more memory: {}", failure.message),
+        false => format!("describe failed: {failure}"),
+    }
 }
 
 fn describe_error(failure: Failure) -> ModuleError {

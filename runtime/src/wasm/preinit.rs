@@ -16,14 +16,13 @@ mod packages;
 use std::ffi::CStr;
 use std::time::Duration;
 
-use rookery_component::bounds;
 use rookery_component::interpreter::{Interpreter, MEMORY, OPTIONAL};
 use wasmtime::{
     Caller, Linker, Memory, MemoryType, ResourceLimiter, Store, StoreLimits, StoreLimitsBuilder, Trap, UpdateDeadline,
 };
 
 use self::packages::Packages;
-use super::accessor;
+pub(super) use self::packages::ReadPackage;
 use super::cpu_time::thread_cpu_time;
 use super::engine::Engine;
 
@@ -34,6 +33,7 @@ const ERROR: u32 = 3;
 #[derive(Debug, Clone, Copy)]
 pub struct Budget {
     pub cpu: Duration,
+    /// Packages with a large initial memory get theirs on top of this.
     pub memory_bytes: usize,
 }
 
@@ -62,6 +62,8 @@ enum Purpose {
 
 struct Evaluation {
     limits: StoreLimits,
+    /// What `limits` allows.
+    memory_bytes: usize,
     log: fn(&str),
     /// The last line, if it is an error: it may be the reason of a trap.
     error: Option<String>,
@@ -156,6 +158,7 @@ impl Engine {
             self.wasmtime(),
             Evaluation {
                 limits,
+                memory_bytes: budget.memory_bytes,
                 log,
                 error: None,
                 purpose,
@@ -191,10 +194,8 @@ impl Engine {
     ) -> wasmtime::Result<Vec<u8>> {
         let mut interpreter = Interpreter::read(module).map_err(unmade)?;
         // The code as nodes have it, so that it is compiled once for both.
-        let fresh =
-            accessor::append(&interpreter.component(&interpreter.memory, None, &[]).map_err(unmade)?)?.component;
-        let split = self.shared_code().split(self.wasmtime(), &fresh);
-        let code = split.and_then(|mut split| split.codes.pop());
+        let fresh = interpreter.component(&interpreter.memory, None, &[]).map_err(unmade)?;
+        let code = self.shared_code().prepare(self.wasmtime(), &fresh).codes.pop();
         let code = code.ok_or_else(|| wasmtime::format_err!("its engine does not compile"))?;
 
         let memory = Memory::new(
@@ -274,7 +275,7 @@ impl Engine {
         let compiled = interpreter
             .component(&image, Some(&compiled), &packages)
             .map_err(unmade)?;
-        if let Err(why) = bounds::check(&compiled) {
+        if let Err(why) = self.shared_code().check_bounds(&compiled) {
             (store.data().log)(&format!(
                 "warning: the script is left to the interpreter. Compiled, {why}"
             ));

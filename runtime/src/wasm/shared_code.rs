@@ -1,4 +1,4 @@
-//! Code that many components have in common, such as the engine of scripts and their packages, is compiled once for all of them.
+//! Code that many components have in common, such as the engine of scripts and their packages, is checked and compiled once for all of them.
 //!
 //! A component offers a core module for this by ending it with [`MARK`]. That module is compiled by itself and known by its
 //! digest. In the component that wasmtime gets, an import takes its place and its index. A node of a version without this compiles the
@@ -6,10 +6,12 @@
 //!
 //! Invariant: the component behaves the same either way.
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use rookery_component::bounds::{self, CheckedCode, OutOfBounds};
 use rookery_component::sections::{HEADER_BYTES, MARK, append_section, plain_memory, sections};
 use rookery_protocol::Digest;
 use wasm_encoder::{
@@ -19,7 +21,9 @@ use wasm_encoder::{
 use wasmparser::Validator;
 use wasmtime::ExternType;
 
+use super::accessor::{self, CoreModule, Layout, NotCapturable};
 use super::cache::Cache;
+use super::memo::Memo;
 use super::module::digest_of;
 
 /// The modules of one component that are shared: an engine and its packages. Further ones are compiled with the component.
@@ -40,24 +44,91 @@ type Compiled = Arc<OnceLock<Option<wasmtime::Module>>>;
 pub(super) struct SharedCode {
     cache: Option<Cache>,
     kept: Mutex<VecDeque<(Digest, Compiled)>>,
+    examined: Memo<Examined>,
 }
 
-/// A component that imports its shared code.
-pub(super) struct Split {
+/// What is known of an offered module that has passed the checks of its code.
+#[derive(Debug)]
+struct Examined {
+    code: CheckedCode,
+    state: CoreModule,
+    /// Of the module with the accessor's exports, which is what is compiled.
+    digest: Digest,
+}
+
+/// A component as wasmtime gets it: with its accessor if it can have one, and with imports for `codes`.
+pub(super) struct Prepared {
     pub(super) component: Vec<u8>,
     pub(super) codes: Vec<wasmtime::Module>,
+    pub(super) layout: Result<Layout, NotCapturable>,
 }
+
+/// An offered module that the accessor has left out.
+type LeftOut<'a> = (&'a [u8], Arc<Examined>);
 
 impl SharedCode {
     pub(super) fn new(cache: Option<Cache>) -> Self {
         Self {
             cache,
             kept: Mutex::default(),
+            examined: Memo::new(),
         }
     }
 
+    /// Does what [`bounds::check`] does.
+    pub(super) fn check_bounds(&self, whole: &[u8]) -> Result<(), OutOfBounds> {
+        bounds::check_knowing(whole, |module| Some(self.examine(module)?.code))
+    }
+
+    /// Appends the accessor, and compiles what the component offers. Its bounds must have been checked.
+    pub(super) fn prepare(&self, engine: &wasmtime::Engine, whole: &[u8]) -> Prepared {
+        let mut left_out = Vec::new();
+        let accessor = accessor::append_without(whole, |module| {
+            let examined = self.examine(module).filter(|_| left_out.len() < OFFERED_MAX)?;
+            left_out.push((module, Arc::clone(&examined)));
+            Some(examined.state.clone())
+        });
+        let split = match &accessor {
+            Ok(accessor) => self.split(engine, &accessor.component, &left_out),
+            Err(_) => self.split(engine, whole, &[]),
+        };
+        let accessor = match split.is_none() && !left_out.is_empty() {
+            true => accessor::append(whole),
+            false => accessor,
+        };
+        let (unsplit, layout) = match accessor {
+            Ok(accessor) => (accessor.component, Ok(accessor.layout)),
+            Err(reason) => (whole.to_vec(), Err(reason)),
+        };
+        let (component, codes) = split.unwrap_or((unsplit, Vec::new()));
+        Prepared {
+            component,
+            codes,
+            layout,
+        }
+    }
+
+    /// None if the module is not offered or fails a check. It is then read with its component, which finds the fault again.
+    fn examine(&self, module: &[u8]) -> Option<Arc<Examined>> {
+        if !module.ends_with(MARK) {
+            return None;
+        }
+        let examine = || {
+            let (code, state) = (bounds::check_code(module).ok()?, accessor::core_module(module).ok()?);
+            let exporting = accessor::with_state_exports(module, &state).ok()?;
+            let digest = digest_of(&exporting);
+            exporting.ends_with(MARK).then_some(Examined { code, state, digest })
+        };
+        self.examined.get_or_make(module, || examine().ok_or(())).ok()
+    }
+
     /// None if the component offers nothing that can be shared. If that is because it is invalid, compiling it whole says why.
-    pub(super) fn split(&self, engine: &wasmtime::Engine, whole: &[u8]) -> Option<Split> {
+    fn split(
+        &self,
+        engine: &wasmtime::Engine,
+        whole: &[u8],
+        left_out: &[LeftOut<'_>],
+    ) -> Option<(Vec<u8>, Vec<wasmtime::Module>)> {
         let sections = sections(whole).ok()?;
         // The imports' types are to be the only core types, so that no index moves.
         let has_types = sections.iter().any(|(id, _)| *id == ComponentSectionId::CoreType as u8);
@@ -65,9 +136,18 @@ impl SharedCode {
             return None;
         }
         let (mut component, mut codes) = (whole[..HEADER_BYTES].to_vec(), Vec::new());
+        let mut left_out = left_out.iter();
+        component.reserve(2 * whole.len());
         for section @ (id, bytes) in sections {
             if is_offered(&section) && codes.len() < OFFERED_MAX {
-                let (code, mut types) = (self.compile(engine, bytes)?, CoreTypeSection::new());
+                let code = if bytes == MARK {
+                    let (module, examined) = left_out.next()?;
+                    let exporting = || Some(accessor::with_state_exports(module, &examined.state).ok()?.into());
+                    self.compile(engine, examined.digest, exporting)?
+                } else {
+                    self.compile(engine, digest_of(bytes), || Some(bytes.into()))?
+                };
+                let mut types = CoreTypeSection::new();
                 types.ty().module(&type_of(&code)?);
                 types.append_to_component(&mut component);
                 ComponentImportSection::new()
@@ -82,19 +162,25 @@ impl SharedCode {
             }
         }
         Validator::new().validate_all(&component).ok()?;
-        Some(Split { component, codes })
+        Some((component, codes))
     }
 
-    /// Whether all that this component offers has been compiled before.
-    pub(super) fn has_all(&self, whole: &[u8]) -> bool {
-        let offered = sections(whole).unwrap_or_default().into_iter().filter(is_offered);
-        offered.map(|(_, code)| digest_of(code)).all(|digest| {
-            self.kept.lock().iter().any(|(of, _)| *of == digest) || self.cache.as_ref().is_some_and(|it| it.has(digest))
-        })
+    /// Whether this offered module has been compiled before.
+    pub(super) fn has(&self, module: &[u8]) -> bool {
+        self.examine(module)
+            .map(|examined| examined.digest)
+            .is_some_and(|digest| {
+                self.kept.lock().iter().any(|(of, _)| *of == digest)
+                    || self.cache.as_ref().is_some_and(|it| it.has(digest))
+            })
     }
 
-    fn compile(&self, engine: &wasmtime::Engine, code: &[u8]) -> Option<wasmtime::Module> {
-        let digest = digest_of(code);
+    fn compile<'a>(
+        &self,
+        engine: &wasmtime::Engine,
+        digest: Digest,
+        code: impl FnOnce() -> Option<Cow<'a, [u8]>>,
+    ) -> Option<wasmtime::Module> {
         let compiled = {
             let mut kept = self.kept.lock();
             let found = kept
@@ -105,7 +191,7 @@ impl SharedCode {
             kept.truncate(KEPT_MAX);
             Arc::clone(&kept[0].1)
         };
-        let compile = || Cache::load_or_compile(self.cache.as_ref(), engine, digest, code).ok();
+        let compile = || Cache::load_or_compile(self.cache.as_ref(), engine, digest, &code()?).ok();
         let module = compiled.get_or_init(compile).clone();
         if module.is_none() {
             // Perhaps for lack of memory.

@@ -182,8 +182,8 @@ fn what_cannot_run_fails_the_build_with_its_owner_and_the_reason() {
             "of probe.wasm imports ./glue.js.back, which must be a function",
         ),
         (
-            "new WebAssembly.Memory({ initial: 1024 });",
-            "of match.ts begins with 64 MiB of memory",
+            "new WebAssembly.Memory({ initial: 16384 });",
+            "of match.ts begins with 1024 MiB of memory, and a script can begin with 1024 MiB in all",
         ),
         (
             "import { peek } from './probe.wasm';\npeek(-1);",

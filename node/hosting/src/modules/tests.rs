@@ -5,6 +5,7 @@ use rookery_config::LimitsSection;
 use rookery_config::signature::SigningKey;
 use rookery_protocol::PlayerId;
 use rookery_runtime::wasm::EngineConfig;
+use rookery_runtime::wasm::module::digest_of;
 use rookery_store::StoreOptions;
 use rookery_test_guest::Guest;
 use sqlx::Connection;

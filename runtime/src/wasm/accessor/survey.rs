@@ -26,11 +26,13 @@ pub(super) enum Piece<'a> {
     Raw(&'a [u8]),
     /// The bytes of the next one of the modules.
     Module(&'a [u8]),
+    /// The next one of the modules, which the caller knows.
+    Known,
 }
 
 /// What a core module defines that a call may change, by the module's own indices.
-#[derive(Default)]
-pub(super) struct CoreModule {
+#[derive(Debug, Clone, Default)]
+pub(in crate::wasm) struct CoreModule {
     pub(super) memories: Vec<u32>,
     pub(super) globals: Vec<(u32, NumberType)>,
 }
@@ -70,8 +72,11 @@ impl IndexSpaces {
     }
 }
 
-/// Takes a component apart.
-pub(super) fn survey(component: &[u8]) -> Result<Survey<'_>, NotCapturable> {
+/// Takes a component apart. Core modules that are `known` are not read again.
+pub(super) fn survey<'a>(
+    component: &'a [u8],
+    mut known: impl FnMut(&'a [u8]) -> Option<CoreModule>,
+) -> Result<Survey<'a>, NotCapturable> {
     let mut survey = Survey {
         pieces: Vec::new(),
         modules: Vec::new(),
@@ -95,8 +100,12 @@ pub(super) fn survey(component: &[u8]) -> Result<Survey<'_>, NotCapturable> {
                 next += bytes.len();
                 defined.push(Some(survey.modules.len()));
                 survey.spaces.modules += 1;
-                survey.modules.push(core_module(bytes)?);
-                survey.pieces.push(Piece::Module(bytes));
+                let (module, piece) = match known(bytes) {
+                    Some(module) => (module, Piece::Known),
+                    None => (core_module(bytes)?, Piece::Module(bytes)),
+                };
+                survey.modules.push(module);
+                survey.pieces.push(piece);
                 at = next;
                 continue;
             }
@@ -240,7 +249,7 @@ fn check_nested(component: &[u8]) -> Result<(), NotCapturable> {
     Ok(())
 }
 
-fn core_module(bytes: &[u8]) -> Result<CoreModule, NotCapturable> {
+pub(in crate::wasm) fn core_module(bytes: &[u8]) -> Result<CoreModule, NotCapturable> {
     let mut module = CoreModule::default();
     let (mut functions, mut memories, mut globals) = (0, 0, 0);
     let mut refused = Vec::new();

@@ -26,7 +26,7 @@ fn every_committed_component_can_be_captured() {
         let layout = appended(component).unwrap_or_else(|error| panic!("{name}: {error}"));
         // The author's module and two that wit-component adds: one with a table of the imports, and one that fills it
         // afterwards.
-        assert_eq!(survey(component).unwrap().modules.len(), 3, "{name}");
+        assert_eq!(survey(component, |_| None).unwrap().modules.len(), 3, "{name}");
         // The stack pointer is the only global that Rust changes.
         assert_eq!((layout.memories, layout.words), (1, 1), "{name}");
     }

@@ -20,6 +20,8 @@ pub(crate) struct ResourceGuard {
     memory_bytes_before: u64,
     /// Growth was refused in this call. That is often the cause of a trap that follows.
     pub(crate) memory_refused: bool,
+    /// The size of all memories with the last one that was made, or was refused.
+    pub(crate) initial_bytes: u64,
 }
 
 impl ResourceGuard {
@@ -33,6 +35,7 @@ impl ResourceGuard {
             instances_max: limits.instances as usize + 1,
             memory_bytes_before: 0,
             memory_refused: false,
+            initial_bytes: 0,
         }
     }
 
@@ -48,6 +51,9 @@ impl ResourceGuard {
 impl ResourceLimiter for ResourceGuard {
     fn memory_growing(&mut self, current: usize, desired: usize, maximum: Option<usize>) -> wasmtime::Result<bool> {
         let after = self.memory_bytes + (desired - current) as u64;
+        if current == 0 {
+            self.initial_bytes = after;
+        }
         if after > self.memory_bytes_max || maximum.is_some_and(|maximum| desired > maximum) {
             self.memory_refused = true;
             return Ok(false);

@@ -399,6 +399,11 @@ impl<'a> Collector<'a> {
     fn collect(&mut self, bytes: &[u8]) {
         for piece in bytes.chunks(PIECE_BYTES) {
             let written = (self.written)(piece);
+            if written.is_untouched() {
+                self.next += (piece.len() / PAGE_BYTES) as u32;
+                self.previous = &self.previous[self.previous.partition_point(|(at, _)| *at < self.next)..];
+                continue;
+            }
             for (at, page) in (0..).step_by(PAGE_BYTES).zip(piece.chunks(PAGE_BYTES)) {
                 let index = self.next;
                 self.next += 1;

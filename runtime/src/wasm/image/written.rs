@@ -50,6 +50,14 @@ impl Written {
         }
     }
 
+    /// Whether no page of the piece is mapped, as in most of a package's large memory. This is faster than asking for each.
+    pub(super) fn is_untouched(&self) -> bool {
+        let Some(first) = self.entries.first_chunk() else {
+            return false;
+        };
+        u64::from_le_bytes(*first) & (PRESENT | SWAPPED) == 0 && self.entries.starts_with(&self.entries[ENTRY_BYTES..])
+    }
+
     /// Whether the page of the machine that has this byte of the piece may have been written.
     pub(super) fn has(&self, at: usize) -> bool {
         let Some(page_bytes) = self.page_bytes else { return true };
@@ -125,6 +133,14 @@ mod tests {
             !written.has(4_096 - 101) && written.has(4_096 - 100),
             "the offset counts"
         );
+    }
+
+    #[test]
+    fn a_piece_is_untouched_only_if_each_page_is_absent() {
+        assert!(written(&[0; 3], 4_096).is_untouched() && !Written::unknown(&[]).is_untouched());
+        for entries in [[PRESENT; 3], [SWAPPED; 3], [0, PRESENT, 0], [0, 0, SWAPPED]] {
+            assert!(!written(&entries, 4_096).is_untouched(), "{entries:x?}");
+        }
     }
 
     #[test]
