@@ -37,10 +37,10 @@ export function refusal(why: string, whose: string = owner()): string {
   return `the WebAssembly of ${whose} ${why}`;
 }
 
-/** Stands where the source had a long string of base64. */
-export function embedded(name: string): string {
+/** Stands where the source had a long string of base64, or for the bytes of an imported `.wasm`. */
+export function embedded(name: string, isText = true): string | Uint8Array | undefined {
   mustBeOpen();
-  return engine.wasm.file(name, true) as string;
+  return engine.wasm.file(name, isText);
 }
 
 /** The addresses of the files that Emscripten's loaders have named, by their bare names. */

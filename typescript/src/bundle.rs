@@ -140,8 +140,9 @@ fn encode(modules: &[Linked], files: &[(String, Vec<u8>)]) -> Vec<u8> {
     for (name, content) in files {
         head.extend([append(name.as_bytes()), append(content), content.len(), 0, 0]);
     }
-    head.into_iter()
+    let head: Vec<u8> = head
+        .into_iter()
         .flat_map(|number| (number as u32).to_le_bytes())
-        .chain(body)
-        .collect()
+        .collect();
+    [head, body].concat()
 }

@@ -333,7 +333,7 @@ impl Walk<'_> {
         };
         let text = match of_wasm {
             Some(file) if len > target.wasm_bytes_max => return Err(wasm::too_much(file, target.wasm_bytes_max)),
-            Some(_) => read_bytes(&path).and_then(|bytes| wasm::as_javascript(name, &bytes)),
+            Some(_) => read_bytes(&path).and_then(|bytes| wasm::as_javascript(name, &bytes, target.runner)),
             None if len > target.source_bytes_max + 2 * target.wasm_bytes_max => return Err(too_large()),
             None => files
                 .read(&path)
@@ -343,6 +343,9 @@ impl Walk<'_> {
         let embedded = wasm::embedded_len(&text);
         self.bytes += text.len() as u64 - embedded;
         self.wasm_bytes += embedded * 3 / 4;
+        if of_wasm.is_some() && wasm::lies_beside(len, target.runner) {
+            self.wasm_bytes += len;
+        }
         if self.bytes > target.source_bytes_max {
             return Err(too_large());
         } else if self.wasm_bytes > target.wasm_bytes_max {

@@ -1,5 +1,5 @@
-//! WebAssembly among a script's files. An imported `.wasm` becomes a module of JavaScript that has it in base64, as many packages have
-//! theirs. For a match, long base64 and the files that it fetches then move out of the code, so that its memory does not keep them.
+//! WebAssembly among a script's files. An imported `.wasm` becomes a module of JavaScript, which in a page has it in base64, as many packages
+//! have theirs. For a match, that file, long base64 and the files that it fetches lie beside the code, so that its memory does not keep them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -12,7 +12,7 @@ use wasmparser::{Parser, Payload};
 
 use crate::data::{self, FROM_BASE64};
 use crate::files::{Files, has_extension, is_installed, is_script, parent, quoted, read_bytes};
-use crate::graph::BUILT_IN;
+use crate::graph::{BUILT_IN, Runner};
 use crate::link::Linked;
 use crate::strip::{How, Import};
 use crate::{ScriptError, glue, urls};
@@ -26,6 +26,9 @@ pub(crate) const EXPORTS: &str = "$rookery_instance";
 /// Ends the name of a file that holds the reason why `fetch` fails (`sdk/wasm-loading.ts`). Code that a match shares with its page may
 /// name files that the match never fetches, so these do not fail the build.
 const REFUSED: &str = "?refused";
+
+/// Stands for the name of an imported `.wasm` among the files of a match, until [`Taken`] has given it one.
+const OWN_FILE: &str = "$rookery_own_file";
 
 /// How a module begins, in base64.
 const MAGIC: &str = "AGFzbQE";
@@ -55,8 +58,13 @@ pub(crate) fn name_for(file: String, import: &Import) -> String {
     }
 }
 
+/// Whether an imported `.wasm` of this size stays out of its module's code.
+pub(crate) fn lies_beside(len: u64, runner: Runner) -> bool {
+    runner == Runner::Match && len * 4 / 3 >= EMBEDDED_LEN_MIN as u64
+}
+
 /// The JavaScript that stands for the module with this name.
-pub(crate) fn as_javascript(name: &str, bytes: &[u8]) -> Result<String, String> {
+pub(crate) fn as_javascript(name: &str, bytes: &[u8], runner: Runner) -> Result<String, String> {
     let (imports, exports) =
         names_in(bytes).map_err(|error| format!("is no module of WebAssembly: {}", error.message()))?;
     let mut code = String::new();
@@ -79,6 +87,11 @@ pub(crate) fn as_javascript(name: &str, bytes: &[u8]) -> Result<String, String> 
                 "const it{nth} = instance.exports[{name}]; export {{ it{nth} as {name} }};"
             );
         }
+    }
+    if lies_beside(bytes.len() as u64, runner) {
+        return Ok(format!(
+            "{code}function bytes() {{\nreturn $rookery_embedded({OWN_FILE}, false);\n}}\n"
+        ));
     }
     let base64 = BASE64_STANDARD.encode(bytes);
     Ok(format!(
@@ -164,6 +177,7 @@ impl Taken {
             ..Self::default()
         };
         for module in modules.iter_mut().filter(|module| module.source.is_some()) {
+            taken.take_imported(module, files)?;
             taken.take_embedded(module);
             taken.take_fetched(module, files)?;
         }
@@ -190,6 +204,17 @@ impl Taken {
         quoted(&name)
     }
 
+    fn take_imported(&mut self, Linked { name, code, .. }: &mut Linked, files: &mut Files) -> Result<(), ScriptError> {
+        if let Some(file) = file_of(name)
+            && let Some(at) = code.rfind(OWN_FILE)
+        {
+            let path = files.path(file);
+            let len = files.look_for(&path).map_or(0, |(_, len)| len);
+            code.replace_range(at..at + OWN_FILE.len(), &self.add_file(files, &path, len)?);
+        }
+        Ok(())
+    }
+
     fn take_embedded(&mut self, Linked { code, .. }: &mut Linked) {
         for run in embedded(code).into_iter().rev() {
             let before = &code.as_bytes()[run.start.saturating_sub(PREFIX_LEN_MAX)..run.start];
@@ -200,7 +225,7 @@ impl Taken {
             if (prefix == 0 || text.starts_with("data:")) && code[run.end..].starts_with('"') {
                 self.bytes += run.len() as u64 * 3 / 4;
                 let call = format!("$rookery_embedded({})", self.add(text.into()));
-                code.replace_range(run.start - prefix - 1..=run.end, &call);
+                *code = [&code[..run.start - prefix - 1], call.as_str(), &code[run.end + 1..]].concat();
             }
         }
     }
