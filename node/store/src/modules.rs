@@ -196,17 +196,17 @@ macro_rules! read {
     (by_name $rest:literal) => {
         read!("m.published_at", $rest)
     };
-    ($rest:literal) => {
-        read!(
-            "(select i.published_at from modules i where i.name = m.name and +i.rowid = m.rowid)",
-            $rest
-        )
-    };
     ($time:literal, $rest:literal) => {
         Sql {
             sqlite: concat!("select ", $time, " as published_at, ", columns!("group_concat"), $rest),
             postgres: concat!("select m.published_at, ", columns!("string_agg"), $rest),
         }
+    };
+    ($rest:literal) => {
+        read!(
+            "(select i.published_at from modules i where i.name = m.name and +i.rowid = m.rowid)",
+            $rest
+        )
     };
 }
 
