@@ -260,3 +260,38 @@ fn number(of: wasmtime::ValType) -> Option<ValType> {
         wasmtime::ValType::V128 | wasmtime::ValType::Ref(_) => None,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// An offered module with these items, and a component that has it so many times.
+    fn offering(items: &str, times: usize) -> (Vec<u8>, Vec<u8>) {
+        let module = [&wat::parse_str(format!("(module {items})")).unwrap()[..], MARK].concat();
+        let mut component = wasm_encoder::Component::new().finish();
+        (0..times).for_each(|_| append_section(&mut component, ComponentSectionId::CoreModule as u8, &module));
+        (module, component)
+    }
+
+    #[test]
+    fn a_module_is_examined_once_and_still_counts_in_each_component() {
+        let shared = SharedCode::new(None);
+        let heavy = format!("(func {} {})", "(local i32)".repeat(10_000), "(loop)".repeat(1_600));
+        let (module, component) = offering(&heavy, 1);
+        assert_eq!(shared.check_bounds(&component), Ok(()));
+        assert!(shared.examined.get_or_make(&module, || Err(())).is_ok());
+        assert_eq!(shared.check_bounds(&offering(&heavy, 17).1), Err(OutOfBounds::AllBlocks));
+    }
+
+    #[test]
+    fn a_module_that_differs_in_one_byte_from_a_known_one_is_examined_itself() {
+        let (shared, engine) = (SharedCode::new(None), wasmtime::Engine::default());
+        let prepared = |instruction: &str| {
+            let items = format!("(table 1 funcref) (func (export \"f\") unreachable {instruction} 0 drop)");
+            shared.prepare(&engine, &offering(&items, 1).1)
+        };
+        let known = prepared("table.get");
+        assert!(known.layout.is_ok() && known.codes.len() == 1);
+        assert!(matches!(prepared("table.set").layout, Err(NotCapturable::Table { .. })));
+    }
+}

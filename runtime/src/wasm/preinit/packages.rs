@@ -178,6 +178,8 @@ impl Beside {
             ));
         }
         let evaluation = caller.data_mut();
+        // The SDK has just tried how much heap is left.
+        evaluation.is_out_of_memory = false;
         evaluation.memory_bytes += bytes as usize;
         evaluation.limits = StoreLimitsBuilder::new().memory_size(evaluation.memory_bytes).build();
         // A build hears this from the check of its module.
