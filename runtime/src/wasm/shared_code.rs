@@ -280,7 +280,10 @@ mod tests {
         let (module, component) = offering(&heavy, 1);
         assert_eq!(shared.check_bounds(&component), Ok(()));
         assert!(shared.examined.get_or_make(&module, || Err(())).is_ok());
-        assert_eq!(shared.check_bounds(&offering(&heavy, 17).1), Err(OutOfBounds::AllBlocks));
+        assert_eq!(
+            shared.check_bounds(&offering(&heavy, 17).1),
+            Err(OutOfBounds::AllBlocks)
+        );
     }
 
     #[test]

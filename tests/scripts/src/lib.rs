@@ -8,6 +8,7 @@ mod hostile;
 mod inputs;
 mod insight;
 mod language;
+mod large_memory;
 mod packages;
 mod stage;
 mod synced;
