@@ -2,7 +2,9 @@
 //
 // A class is known by its name in `static classes`, or else as a constant is: by its file and its variable (constants.ts). The first is the
 // author's word that its properties are all that an object has. Without that word, whatever suggests more is a reason to refuse.
+// An adapter gives that word for the classes of its package, and a class with `defineSave` needs none.
 
+import { adaptedClasses, adapters, isPointer } from "./adapters.ts";
 import { arrow, arrowFields } from "./arrows.ts";
 import {
   hasChanged,
@@ -17,7 +19,8 @@ import {
   weakOnes,
 } from "./constants.ts";
 import { isProxy } from "./contents.ts";
-import { HIDING, WASM } from "./facts.ts";
+import { definedSaves } from "./define-save.ts";
+import { HIDING } from "./facts.ts";
 
 export type Classes = Record<string, { prototype: object }>;
 
@@ -92,13 +95,14 @@ export interface Kind {
 /** The classes that one save uses. */
 export class ClassWriter {
   readonly #listed: Map<object, string>;
+  readonly #adapted = adaptedClasses();
   readonly #kinds = new Map<object, Kind>();
 
   constructor(
     listed: Classes,
     private readonly surroundings?: { names: NameWriter; classes: SavedClass[] },
   ) {
-    this.#listed = new Map(Object.entries(listed).map(([name, { prototype }]) => [prototype, name]));
+    this.#listed = new Map(Object.entries({ ...this.#adapted, ...listed }).map(([name, { prototype }]) => [prototype, name]));
   }
 
   /** Returns a text, such as `a Promise`, for an object that cannot be saved. */
@@ -106,8 +110,10 @@ export class ClassWriter {
     const kind = this.#kinds.get(prototype) ?? this.#judge(object, prototype);
     if (typeof kind === "string") return kind;
     this.#kinds.set(prototype, kind);
-    if (kind.index === undefined || weakOnes.length === 0 || !weakOnes.some((weak) => weak.has(object))) return kind;
-    return `a ${kind.name}, of which a WeakMap or WeakSet knows more. ${listing(kind.name)}`;
+    if (weakOnes.length === 0 || definedSaves.has(prototype) || !weakOnes.some((weak) => weak.has(object))) return kind;
+    const what = `a ${kind.name}, of which a WeakMap or WeakSet knows more`;
+    if (Object.hasOwn(this.#adapted, kind.name)) return `${what}. Keep that in a Map of the match`;
+    return kind.index === undefined ? kind : `${what}. ${listing(kind.name)}`;
   }
 
   #judge(object: object, prototype: object): Kind | string {
@@ -121,15 +127,19 @@ export class ClassWriter {
     const name = typeof variable === "string" && variable !== "default" ? variable : String(prototype.constructor?.name || tag);
     const listed = this.#listed.get(prototype);
     const isOrdinary = tag === "Object" && listed !== undefined;
-    if (lineage.isBuiltIn && !isOrdinary) return `a ${name}`;
-    // The wrappers of wasm-bindgen and of Emscripten's embind.
-    if (WASM && (Object.hasOwn(object, "__wbg_ptr") || Object.hasOwn(object, "$$"))) {
-      return `a ${name}, which points into the memory of WebAssembly. Write \`save\` and \`load\``;
+    const isDefined = definedSaves.has(prototype);
+    if (!isDefined) {
+      if (lineage.prototypes.some((one) => definedSaves.has(one)))
+        return `a ${name}, which extends a class with \`defineSave\`. Call that for ${name} too`;
+      if (lineage.isBuiltIn && !isOrdinary) return `a ${name}`;
+      if (isPointer(object)) return `a ${name}, which points into the memory of WebAssembly. Say how it is saved, with \`defineSave\``;
+      if (lineage.hasPrivateMembers)
+        return `a ${name}, whose private members cannot be read. Write \`private\` in place of \`#\`, or call \`defineSave\``;
     }
-    if (lineage.hasPrivateMembers) return `a ${name}, whose private members cannot be read. Write \`private\` in place of \`#\``;
     // Code from before classes inherits the methods of a built-in one, and is none itself.
     if (listed !== undefined) return { name: listed, base: isOrdinary ? Object.prototype : base };
-    for (const home of lineage.code.map(packageOf)) {
+    const adapted: object[] = Object.values(this.#adapted);
+    for (const home of isDefined ? [] : lineage.code.filter((code) => !adapted.includes(code)).map(packageOf)) {
       if (home && HIDING[home]) return `a ${name}, whose package has state of its own (${HIDING[home]}). ${listing(name)}`;
     }
     const named = isClass ? own : prototype;
@@ -145,7 +155,7 @@ export class ClassWriter {
 }
 
 function listing(name: string): string {
-  return `If it can do without that in a new version, write \`static classes = { ${name} }\``;
+  return `If it can do without that in a new version, write \`static classes = { ${name} }\`. Otherwise call \`defineSave\``;
 }
 
 /** A class of this version. */
@@ -158,14 +168,17 @@ export interface Found {
 /** Finds the classes of a save in this version. */
 export class ClassReader {
   readonly #found = new Map<string | number, Found>();
+  private readonly listed: Classes;
 
   constructor(
-    private readonly listed: Classes,
+    listed: Classes,
     private readonly saved: SavedClass[],
     private readonly names: Name[],
     /** What `names` mean. */
     private readonly named: unknown[],
-  ) {}
+  ) {
+    this.listed = { ...adaptedClasses(), ...listed };
+  }
 
   /** `base` is the prototype that the object has so far. A text says why there is no class for it. */
   find(name: string, index: number | undefined, base: object): Found | string {
@@ -174,14 +187,24 @@ export class ClassReader {
     return found;
   }
 
-  #search(name: string, index: number | undefined, base: object): Found | string {
+  /** The prototype of a class, whatever that class is like in this version. A text says why there is none. */
+  prototypeOf(name: string, index: number | undefined): object | string {
     const listed = Object.hasOwn(this.listed, name) ? this.listed[name] : undefined;
     const kind = index === undefined ? (listed ?? onlyClassNamed(name)) : (this.#atTopLevel(index) ?? listed);
-    const what = `a ${index === undefined ? name : nameAt(this.names, this.saved[index][0])}`;
     const prototype = typeof kind === "function" || kind === listed ? Reflect.get(Object(kind), "prototype") : kind;
-    if (Object(prototype) !== prototype) {
-      return `${what}, whose class this version lacks. If it has another name or file, write \`static classes = { ${name}: TheClass }\``;
-    }
+    if (Object(prototype) === prototype) return prototype;
+    const what = this.#what(name, index);
+    if (name.includes(" of ")) return ofAnotherBuild(what);
+    return `${what}, whose class this version lacks. If it has another name or file, write \`static classes = { ${name}: TheClass }\``;
+  }
+
+  #what(name: string, index: number | undefined): string {
+    return `a ${index === undefined ? name : nameAt(this.names, this.saved[index][0])}`;
+  }
+
+  #search(name: string, index: number | undefined, base: object): Found | string {
+    const [prototype, what] = [this.prototypeOf(name, index), this.#what(name, index)];
+    if (typeof prototype === "string") return prototype;
     const lineage = new Lineage(prototype);
     const isListed = Object.values(this.listed).some((one) => one.prototype === prototype);
     if (!(isListed && base === Object.prototype && index === undefined)) {
@@ -206,6 +229,12 @@ export class ClassReader {
     // A variable that has left its file is looked for in the others, where it would be mistaken for its namesake.
     return hasNamesake && !isInItsFile(this.names, place) ? undefined : this.named[place];
   }
+}
+
+/** Why this version cannot load something that an adapter has saved. */
+export function ofAnotherBuild(what: string): string {
+  const ours = adapters.map(({ name }) => name).join(" and ") || "no such package";
+  return `${what}, and this version has ${ours}. Only the same version of the package can load it`;
 }
 
 /** For a version that has dropped `static classes`. */

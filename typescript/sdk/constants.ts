@@ -42,9 +42,22 @@ let room = CONTENTS_MAX;
 /** The `WeakMap`s and `WeakSet`s of the top level. */
 export const weakOnes: { has(key: object): boolean }[] = [];
 
+/** By file: a line `Class.field line:column` for each field of its classes. */
+const fieldPlaces: Record<string, string> = {};
+
 /** The bundler ends each of the author's files with a call of this. */
-export function declare(file: string, read: () => object): void {
+export function declare(file: string, read: () => object, fields?: string): void {
   declared.push([file, read]);
+  if (fields) fieldPlaces[file] = fields;
+}
+
+/** Where a class, or one that it extends, declares a field: `match.ts:12:3`. */
+export function placeOfField(kind: object, field: string): string | undefined {
+  for (let one = kind; typeof one === "function"; one = Object.getPrototypeOf(one)) {
+    const [file, start] = [Reflect.get(one, "fileName"), `${one.name}.${field} `];
+    const line = fieldPlaces[file]?.split("\n").find((line) => line.startsWith(start));
+    if (line) return `${file}:${line.slice(start.length)}`;
+  }
 }
 
 /** Lists what was declared since the last call, breadth first. */

@@ -48,16 +48,37 @@ export function entriesIn(object: object): number {
   }
 }
 
+/** The objects that `roots` are or lead to, except through those in `seen` or for which `isEnd` holds. It adds them to `seen`. */
+export function reachable(roots: unknown[], seen: Set<unknown>, isEnd: (object: object) => boolean): object[] {
+  const found: object[] = [];
+  const visit = (held: unknown): void => {
+    const isHolder = typeof held === "function" ? Object.hasOwn(held, OWNER) : typeof held === "object" && held !== null;
+    if (!isHolder || seen.has(held) || held instanceof ArrayBuffer || isEnd(held as object)) return;
+    seen.add(held);
+    found.push(held as object);
+  };
+  roots.forEach(visit);
+  for (const object of found) contentsOf(object).forEach(visit);
+  return found;
+}
+
 /** Steps of a path that are shown at its beginning, and at its end. */
 const STEPS_SHOWN = 8;
 
-/** The shortest path from `root` to a value, such as `.rooms[3].door`. It leads through none of `avoided`. */
-export function pathTo(root: unknown, wanted: unknown, avoided: object[]): string {
+/**
+ * The shortest path from `root` to a value, such as `.rooms[3].door`. It leads through none of `avoided`. `savedAs` has the data that
+ * stands for some objects.
+ */
+export function pathTo(root: unknown, wanted: unknown, avoided: object[], savedAs?: Map<unknown, unknown>): string {
   const steps = new Map<unknown, [holder: unknown, step: string]>([[root, [undefined, ""]]]);
   for (const [holder] of steps) {
     if (steps.has(wanted)) break;
     const isHolder = typeof holder === "function" ? Object.hasOwn(holder, OWNER) : typeof holder === "object" && holder !== null;
     if (!isHolder || avoided.includes(holder as object)) continue;
+    if (savedAs?.has(holder)) {
+      if (!steps.has(savedAs.get(holder))) steps.set(savedAs.get(holder), [holder, ".<saved>"]);
+      continue;
+    }
     const contents = contentsOf(holder as object);
     for (let at = 0; at < contents.length; at++) {
       const held = contents[at];

@@ -3,14 +3,17 @@
 // A function that the constructor puts into a field is not saved: the next constructor makes it anew. If it may have captured random
 // numbers or the time, those that the constructor got are saved, and the next one gets the same.
 
+import { adapters, isPointer } from "./adapters.ts";
 import { recipeOf } from "./arrows.ts";
 import type { Awaited } from "./awaited.ts";
 import type { SavedClass } from "./classes.ts";
 import { type Captured, capturedBy, isMadeAnew } from "./closures.ts";
-import { type Counter, isTopLevel, type Name, NameWriter, setCounters } from "./constants.ts";
+import { type Counter, isTopLevel, type Name, NameWriter, placeOfField, setCounters } from "./constants.ts";
+import { pathTo, reachable } from "./contents.ts";
 import { parseDeep } from "./deep-json.ts";
 import { addDefaults } from "./defaults.ts";
 import { type Host, LEVELS } from "./host.ts";
+import { withOrigins } from "./origins.ts";
 import type { Context, Match, MatchClass } from "./rookery.d.ts";
 import type { Type } from "./schema.ts";
 import { pack } from "./state.ts";
@@ -97,6 +100,22 @@ function namingTimers(methods: Map<number, MethodTimer>, packAll: () => unknown)
   }
 }
 
+/** A message about a field, with the place of that field's declaration if the build knows it. */
+export function withPlace(logic: MatchClass, message: string): string {
+  const field = /^cannot (?:save|load) this\.([\w$]+)/.exec(message)?.[1];
+  const place = field && placeOfField(logic, field);
+  return place ? `${message} (this.${field} is declared at ${withOrigins(place)})` : message;
+}
+
+function placingErrors<Result>(logic: MatchClass, run: () => Result): Result {
+  try {
+    return run();
+  } catch (error) {
+    if (error instanceof TypeError) error.message = withPlace(logic, error.message);
+    throw error;
+  }
+}
+
 /** Saves and loads the fields of one object. */
 export class GameObject {
   readonly game: Match;
@@ -106,6 +125,8 @@ export class GameObject {
   readonly #draws: number[];
   /** What `capturedBy` and `isMadeAnew` have said of each field. */
   #verdicts: Map<string, Captured | boolean> | undefined;
+  /** From `load` until `misfit`: the pointers that the constructor made for fields that then got saved ones. */
+  #replaced: object[] = [];
 
   constructor(
     private readonly logic: MatchClass,
@@ -147,22 +168,40 @@ export class GameObject {
     }
     owner.timeouts.count = timeouts;
     owner.awaited.count = saved.awaited === null ? undefined : (saved.awaited ?? 0);
-    const missing: string[] = [];
+    const [missing, links]: [string[], (() => void)[]] = [[], []];
     const timed = Array.isArray(fields) && fields[0] === "timed" ? fields[1] : undefined;
-    const state = unpack(timed ?? fields, logic.classes, [game, ctx], { names, constants, classes, made: object.#made, missing });
+    const surroundings = { names, constants, classes, made: object.#made, missing, links };
+    const state = placingErrors(logic, () => unpack(timed ?? fields, logic.classes, [game, ctx], surroundings));
     if (timed) {
       owner.timeouts.methods = (state as Fields)[TIMERS] as Map<number, MethodTimer>;
       delete (state as Fields)[TIMERS];
     }
     if (logic.schema) addDefaults(logic.schema as unknown as Type, (state as Fields).state, (game as Fields).state);
+    if (adapters.length > 0) {
+      const initial = Object.keys(state as Fields).map((key) => Object.getOwnPropertyDescriptor(game, key)?.value);
+      const pointers = reachable(initial, new Set([game]), isTopLevel).filter(isPointer);
+      for (const adapter of adapters) for (const pointer of pointers) adapter.discard(pointer);
+      // A version that brings the first world keeps the constructor's.
+      if (text.includes('["pointer",')) object.#replaced = pointers;
+    }
     Object.assign(game, state);
     setCounters(names, counters);
     for (const key of deleted) Reflect.deleteProperty(game, key);
+    for (const link of links) placingErrors(logic, link);
     if (missing.length > 0) {
       const which = missing.slice(0, 3).join(", ") + (missing.length > 3 ? ` and ${missing.length - 3} more` : "");
       owner.host.log(LEVELS.warn, `this version has changed or lacks ${which}: the fields keep copies of the old`.toWellFormed());
     }
     return [object, state];
+  }
+
+  /** Why the loaded match cannot go on: a new field has a body of the constructor's world, say. The author's `load` could have mended that. */
+  misfit(ctx: Context): string | undefined {
+    const replaced = new Set(this.#replaced.splice(0));
+    const orphan = replaced.size > 0 && reachable([this.game], new Set([ctx]), isTopLevel).find((one) => replaced.has(one));
+    if (!orphan) return undefined;
+    const why = "it belongs to the world of the constructor, which the saved world has replaced. Make it anew in `load`";
+    return withPlace(this.logic, `cannot load this${pathTo(this.game, orphan, [ctx])}: ${why}`).toWellFormed();
   }
 
   /** Throws if a field would not come back as it is. */
@@ -174,7 +213,7 @@ export class GameObject {
     } catch {
       // Unless that object cannot be saved, in which case the fields cannot hold it either.
     }
-    return this.#save(ctx, []);
+    return placingErrors(this.logic, () => this.#save(ctx, []));
   }
 
   /** `borrowed` are functions of the constructor that are saved with their objects. */

@@ -28,6 +28,9 @@ export function enter(running: Current): void {
   current = running;
 }
 
+/** The match or the run of a function that was entered last. */
+export const running = (): object | undefined => current;
+
 const log = (level: number, line: string): void => (current ?? engine).host.log(level, line);
 const now = (): number => current?.host.now() ?? 0;
 

@@ -1,5 +1,6 @@
 // The module `rookery`, in a match, in a page and in Node.js. It needs nothing of the engine.
 
+export { defineSave } from "./define-save.ts";
 export { elo } from "./elo.ts";
 export { Refusal } from "./refusal.ts";
 export { RequestError } from "./request-error.ts";

@@ -1,5 +1,6 @@
 // The check of a script's default export. The node checks the ranges of the manifest's values.
 
+import { definedSaves } from "./define-save.ts";
 import { inspect } from "./inspect.ts";
 import type { Manifest, MatchClass } from "./rookery.d.ts";
 
@@ -75,7 +76,7 @@ function checkPace({ pace = false, tickHz = 0 }: Manifest): void {
 
 /** Nothing outside of a class can read them, so they would be lost without a word. The bundler writes each field on a line of its own. */
 function refusePrivateFields(kind: unknown): void {
-  if (typeof kind !== "function") return;
+  if (typeof kind !== "function" || definedSaves.has(kind.prototype)) return;
   const field = /^\t+(#[\p{ID_Continue}$]+)( =|;)/mu.exec(Function.prototype.toString.call(kind))?.[1];
   if (field) throw new TypeError(`the field ${field} of ${kind.name} cannot be saved: make it \`private\`, or write \`save\` and \`load\``);
   refusePrivateFields(Object.getPrototypeOf(kind));

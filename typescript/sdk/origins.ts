@@ -36,6 +36,13 @@ export function withOrigins(text: string): string {
   return mapped;
 }
 
+/** An error that says what has failed, and has the frames of what was thrown. */
+export function failure(what: string, thrown: unknown): TypeError {
+  const error = new TypeError(`${what}: ${thrown instanceof Error ? thrown.message : String(thrown)}`);
+  if (thrown instanceof Error) error.stack = thrown.stack;
+  return error;
+}
+
 /** Where the author's code, or a package's, has called the SDK. */
 export function caller(): string | undefined {
   const frames = String(new Error().stack).split("\n");

@@ -148,10 +148,26 @@ export interface MatchClass<M = Match> {
   classes?: Record<string, { prototype: object }>;
   /**
    * Fields that are not saved. In a new version they have their initial values, and `load` may make them anew. `"WebAssembly"` says
-   * the same of the memory of packages.
+   * the same of the memory of packages. Rapier needs no entry.
    */
   transient?: readonly string[];
 }
+
+/** How the objects of a class are saved and loaded; see {@link defineSave}. */
+export interface SaveDefinition<T, Data> {
+  /** Returns what is saved in place of the object. That may be anything that a field can hold, also objects that other fields hold. */
+  save(object: T): Data;
+  /** Makes the object from what `save` returned, possibly in an earlier version. The match's fields are not loaded yet. */
+  load(data: Data): T;
+  /** Called when all objects and fields are loaded. Set here what `load` cannot read, because it needs this very object. */
+  link?(object: T, data: Data): void;
+}
+
+/**
+ * Says how the objects of a class are saved, wherever the match's fields and timers hold them. It is for classes whose properties are not
+ * all of their state, yours or a package's. Call it once, at the top level or in a `static` block.
+ */
+export function defineSave<T extends object, Data>(kind: { prototype: T }, definition: SaveDefinition<NoInfer<T>, Data>): void;
 
 /**
  * Rejects a `start`, `join`, `load` or the call of a function; the requester gets its message. A function commits nothing then. In a match

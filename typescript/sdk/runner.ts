@@ -1,5 +1,6 @@
 // The exports of match.wit, as calls of the author's class. The engine calls a runner, and so does the mock host. Records are arrays.
 
+import { watchLoad, watchSave } from "./adapters.ts";
 import { type Answer, Awaited, FIRST_AWAITED } from "./awaited.ts";
 import type { Backend } from "./backend.ts";
 import { CODECS, type Codec, decodeForeign } from "./codec.ts";
@@ -8,11 +9,12 @@ import { contextOf } from "./context.ts";
 import { parseDeep } from "./deep-json.ts";
 import { addDefaults } from "./defaults.ts";
 import { AWAITS, BACKEND_USE } from "./facts.ts";
-import { type Constructed, construct, FIELDS, GameObject } from "./fields.ts";
+import { type Constructed, construct, FIELDS, GameObject, withPlace } from "./fields.ts";
 import { enter } from "./globals.ts";
 import { engine, type Host, LEAVE_REASONS, LEVELS, type Pairs, type Payload, ROLES } from "./host.ts";
 import { Inputs, MISFIT } from "./inputs.ts";
 import { manifestOf, manifestRow } from "./manifest.ts";
+import { failure } from "./origins.ts";
 import { Refusal } from "./refusal.ts";
 import type { Context, Manifest, Match, MatchClass, Player, Setup } from "./rookery.d.ts";
 import { Rounding } from "./rounding.ts";
@@ -28,10 +30,6 @@ export type SetupRow = [matchId: string, name: string | undefined, params: Paylo
 type PlayerRow = [seat: number, id: string, name: string, role: number, team: number | undefined, extra: Pairs];
 
 export type BackendOf = (host: Host, awaited: Awaited) => Backend;
-
-const WASM_STATE =
-  "cannot save the match's fields: it uses WebAssembly, whose memory does not pass to a new version. Write `save` and `load`, for Rapier " +
-  'with `takeSnapshot` and `restoreSnapshot`. If that memory holds nothing of the match, write `static transient = ["WebAssembly"]`';
 
 export class Runner {
   readonly manifest: Required<Manifest>;
@@ -196,13 +194,38 @@ export class Runner {
   }
 
   save(): Payload {
-    if (this.game.save) return this.codec.encode(this.game.save());
-    if (engine.wasm.calls() !== this.wasmCalls && !this.logic.transient?.includes("WebAssembly")) throw new TypeError(WASM_STATE);
+    if (this.game.save) return watchSave(() => this.saveByAuthor())[0];
+    const hasCalledWasm = engine.wasm.calls() !== this.wasmCalls;
     this.object ??= new GameObject(this.logic, this, this.constructed as Constructed);
-    return this.object.save(this.ctx);
+    const { object } = this;
+    const [saved, lack] = watchSave(() => object.save(this.ctx));
+    if (!lack || !hasCalledWasm || this.logic.transient?.includes("WebAssembly")) return saved;
+    const otherwise = 'If the match needs nothing more of that memory, write `static transient = ["WebAssembly"]`';
+    throw new TypeError(`cannot save the match's fields: it uses ${lack}. ${otherwise}`);
+  }
+
+  private saveByAuthor(): Payload {
+    this.needMethod("save");
+    const state = this.game.save?.();
+    try {
+      return this.codec.encode(state);
+    } catch (error) {
+      throw failure("cannot encode what `save` has returned", error);
+    }
+  }
+
+  /** A game may well have a field with such a name, as for the load of a truck. */
+  private needMethod(name: "save" | "load"): void {
+    const held: unknown = this.game[name];
+    if (held === undefined || held === null || typeof held === "function") return;
+    throw new TypeError(withPlace(this.logic, `cannot ${name} this.${name}: \`${name}\` must be a method of the match. Rename the field`));
   }
 
   load(setup: SetupRow, by: string, saved: Payload): string | undefined {
+    return watchLoad(() => this.continueFrom(setup, by, saved));
+  }
+
+  private continueFrom(setup: SetupRow, by: string, saved: Payload): string | undefined {
     this.matchId = setup[0];
     const text = typeof saved === "string" ? saved : engine.decode(saved);
     let state: unknown;
@@ -221,10 +244,11 @@ export class Runner {
         this.manifest.codec === "json" ? (json) => (json ? parseDeep(json as string) : undefined) : undefined,
       );
     }
+    this.needMethod("load");
     const refusal = this.begin(() => this.game.load?.(this.ctx, this.setupOf(setup), { by, state }));
     // The author's own `load` has made the state of what the earlier version saved.
     if (this.synced && !this.object) addDefaults(this.synced.tables.types[0], Reflect.get(this.game, "state"));
-    return refusal ?? this.timeouts.misfit();
+    return refusal ?? this.timeouts.misfit() ?? this.object?.misfit(this.ctx);
   }
 
   /** Makes the first call of the match's object. */

@@ -18,14 +18,19 @@
 //   ["named", place]                        a function or symbol of the top level
 //   ["made", field]                         the function that the match's constructor puts into this field
 //   ["arrow", piece, place], ["bound", piece, place]   a function of arrows.ts: its `this` is a piece, and its origin has a name
+//   ["defined", piece, name, index]         an object of a class with `defineSave`: the piece is what its `save` has returned
+//   ["pointer", piece, adapter]             a pointer into WebAssembly: the piece is what that adapter needs to make it again
 //   ["pieces", [root, ...]], ["piece", place]   what lies too deep is cut off, and follows as a piece of its own
 //   ["tree", base64, rest]                  the root of a match with a schema, in an array: engine/tree.c has packed what is plain in it
 
+import { adapters, isPointer } from "./adapters.ts";
 import { recipeOf } from "./arrows.ts";
-import { BASES, type Classes, ClassWriter, type SavedClass, VIEWS } from "./classes.ts";
+import { BASES, type Classes, ClassWriter, type Kind, type SavedClass, VIEWS } from "./classes.ts";
 import { hasChanged, isTopLevel, type NameWriter, topLevel } from "./constants.ts";
 import { isProxy, pathTo, propertiesOf } from "./contents.ts";
+import { definedSaves } from "./define-save.ts";
 import { engine } from "./host.ts";
+import { failure } from "./origins.ts";
 import { ACCESSOR, CONFIGURABLE, type Constant, ENUMERABLE, type Fields, WRITABLE } from "./unpack.ts";
 
 export { unpack } from "./unpack.ts";
@@ -64,8 +69,11 @@ class Unfit {
 export function pack(root: unknown, classes: Classes, known: object[] = [], surroundings?: Surroundings): unknown {
   const numbers = new Map(known.map((object, number) => [object, number]));
   const kinds = new ClassWriter(classes, surroundings);
-  /** The functions of arrows.ts that were met, as they were packed. */
-  const remade = new Map<unknown, unknown>();
+  /** What the reader makes again from a piece, as it was packed: functions of arrows.ts, objects with `defineSave`, and pointers. */
+  const remade = new Map<unknown, unknown[]>();
+  const savedAs = new Map<unknown, unknown>();
+  /** These wait until all else is packed, since the object that owns a pointer may be met after others that share it. */
+  const pointers: [pointer: object, packed: unknown[], unfit: string][] = [];
   /** Buffers that were written as part of a view, with its number. */
   const viewed = new Map<object, number>();
   const pieces = [root];
@@ -117,8 +125,14 @@ export function pack(root: unknown, classes: Classes, known: object[] = [], surr
   }
 
   function instance(value: object, prototype: object | null, depth: number): unknown {
+    if (remade.has(value)) return remade.get(value);
     const kind = prototype && !BASES.has(prototype) ? kinds.kindOf(value, prototype) : "an array of another class than Array";
-    if (typeof kind === "string") throw new Unfit(value, kind);
+    if (typeof kind === "string") {
+      if (adapters.length === 0 || !isPointer(value)) throw new Unfit(value, kind);
+      pointers.push([value, remake(value, "pointer", "a pointer into WebAssembly"), kind]);
+      return remade.get(value);
+    }
+    if (definedSaves.has(prototype as object)) return defined(value, kind);
     const { name, base, index } = kind;
     if (Array.isArray(value) !== (base === Array.prototype)) throw new Unfit(value, `a ${name} that is not what its class says`);
     const isRecord = base === Object.prototype;
@@ -126,6 +140,40 @@ export function pack(root: unknown, classes: Classes, known: object[] = [], surr
     if (isRecord && index === undefined) return record(value, depth, (fields) => ["class", fields, name]);
     const packed = isRecord ? record(value, depth) : Array.isArray(value) ? array(value, depth) : builtIn(value, base, depth);
     return index === undefined ? ["instance", packed, name] : ["instance", packed, name, index];
+  }
+
+  /** Returns the packed form, which the caller completes. */
+  function remake(value: object, form: string, what: string): unknown[] {
+    if (surroundings && isTopLevel(value))
+      throw new Unfit(value, `${what} from the top level, of which a new version has its own. Make it in a field, or in \`start\``);
+    const packed = [form];
+    remade.set(value, packed);
+    return packed;
+  }
+
+  function defined(value: object, { name, index }: Kind): unknown {
+    const packed = remake(value, "defined", `a ${name}`);
+    let data: unknown;
+    try {
+      data = definedSaves.get(getPrototypeOf(value))?.save(value);
+    } catch (error) {
+      throw failure(`cannot save this${pathTo(root, value, known, savedAs)}: the \`save\` of ${name} has failed`, error);
+    }
+    if (data === value || data === undefined) throw new Unfit(value, `a ${name}, whose \`save\` must return its data`);
+    savedAs.set(value, data);
+    packed.push(pieces.push(data) - 1, name, ...(index === undefined ? [] : [index]));
+    return packed;
+  }
+
+  function describePointers(): void {
+    const all = adapters.map((adapter) => adapter.describe([...numbers.keys()]));
+    for (const [pointer, packed, unfit] of pointers.splice(0)) {
+      const answers = all.map((described) => described.get(pointer));
+      const at = answers.findIndex((data) => typeof data === "object");
+      if (at < 0) throw new Unfit(pointer, String(answers.find(Boolean) ?? unfit));
+      savedAs.set(pointer, answers[at]);
+      packed.push(pieces.push(answers[at]) - 1, adapters[at].name);
+    }
   }
 
   function record(value: object, depth: number, wrap?: (fields: Fields) => unknown): unknown {
@@ -222,11 +270,14 @@ export function pack(root: unknown, classes: Classes, known: object[] = [], surr
 
   try {
     const packed: unknown[] = surroundings?.asTree ? [tree()] : [];
-    for (let place = packed.length; place < pieces.length; place++) packed.push(any(pieces[place], 0));
+    while (packed.length < pieces.length || pointers.length > 0) {
+      if (packed.length === pieces.length) describePointers();
+      packed.push(any(pieces[packed.length], 0));
+    }
     return packed.length > 1 ? ["pieces", packed] : packed[0];
   } catch (error) {
     if (!(error instanceof Unfit)) throw error;
-    const path = pathTo(root, error.value, known);
+    const path = pathTo(root, error.value, known, savedAs);
     throw new TypeError(`cannot save this${path}, which holds ${error.what}`);
   }
 }

@@ -1,10 +1,14 @@
 // Reads what `state.ts` has packed, which describes the format. Nothing here recurses: earlier versions wrote states of any depth.
 
+import { adapters } from "./adapters.ts";
 import { arrow, bound, type Maker } from "./arrows.ts";
-import { assignsOtherwise, type Classes, ClassReader, type Found, type SavedClass, VIEWS } from "./classes.ts";
+import { assignsOtherwise, type Classes, ClassReader, type Found, ofAnotherBuild, type SavedClass, VIEWS } from "./classes.ts";
 import { lookUp, type Name, nameAt } from "./constants.ts";
-import { propertiesOf } from "./contents.ts";
+import { pathTo, propertiesOf } from "./contents.ts";
+import { definedSaves } from "./define-save.ts";
 import { engine } from "./host.ts";
+import { failure } from "./origins.ts";
+import { Pending, Resolver } from "./pending.ts";
 
 export type Fields = Record<string, unknown>;
 
@@ -20,6 +24,8 @@ export interface Surroundings {
   made: Map<string, unknown>;
   /** Is filled with the names of constants that this version lacks. The fields get copies of what they were. */
   missing: string[];
+  /** Is filled with the calls of `link` (`defineSave`), which wait until the match has its fields. */
+  links: (() => void)[];
 }
 
 export const [WRITABLE, ENUMERABLE, CONFIGURABLE, ACCESSOR] = [1, 2, 4, 8];
@@ -27,6 +33,8 @@ export const [WRITABLE, ENUMERABLE, CONFIGURABLE, ACCESSOR] = [1, 2, 4, 8];
 /** An object or array of the parsed JSON, whose values are replaced in place. */
 interface Frame {
   holder: Fields;
+  /** The object in which the values end. */
+  owner: object;
   /** None for an array. */
   keys: string[] | undefined;
   next: number;
@@ -40,19 +48,27 @@ type Of = [name: string, index: number | undefined, frame: Frame];
 
 /** Takes what `pack` has made apart. */
 export function unpack(root: unknown, classes: Classes = {}, known: object[] = [], surroundings?: Surroundings): unknown {
-  const { names = [], constants = [], made, missing } = surroundings ?? {};
+  const { names = [], constants = [], made, missing, links } = surroundings ?? {};
   const named = lookUp(names);
   const kinds = new ClassReader(classes, surroundings?.classes ?? [], names, named);
   const constantsByNumber = new Map(constants.map((constant) => [constant[0], constant]));
   const objects = [...known];
   const stack: Frame[] = [];
-  const cuts: [holder: Fields, key: string | number, place: number][] = [];
+  const cuts: [frame: Frame, key: string | number, place: number][] = [];
   /** The places of functions of arrows.ts, which need their `this`. */
   const unmade: [frame: Frame, key: string | number, packed: unknown[]][] = [];
   const incomplete: [object: object, complete: (object: object) => void][] = [];
   /** What must wait until all values are there. */
   const fills: (() => void)[] = [];
   const changed: [constant: object, copy: object, place: number][] = [];
+  const pieces: unknown[] = Array.isArray(root) && root[0] === "pieces" ? root[1] : [root];
+  /** By the place of their data. */
+  const pendings = new Map<number, Pending>();
+  const resolver = new Resolver(pieces, known);
+  /** Gives their saved flags to the properties that have held a `Pending`. */
+  const locks: (() => void)[] = [];
+  /** The first value that this version cannot load. Its path is known only when all else is unpacked. */
+  let lack: [standIn: object, what: string] | undefined;
   /** The object that was made last, and whether a constant takes its place as it is. */
   let [copy, isUnused]: [object, boolean] = [{}, false];
 
@@ -69,7 +85,7 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
 
   function adopt(object: object, [name, index, frame]: Of): Found["complete"] {
     const found = kinds.find(name, index, Object.getPrototypeOf(object));
-    if (typeof found === "string") return lacking(found, frame);
+    if (typeof found === "string") return void lacking(found, frame, object);
     Object.setPrototypeOf(object, found.prototype);
     return found.complete;
   }
@@ -85,18 +101,61 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
     return constant;
   }
 
-  function enter(holder: object, keys?: string[]): void {
-    stack.push({ holder: holder as Fields, keys, next: 0, end: (keys ?? (holder as unknown[])).length, isUnused });
+  function enter(holder: object, owner: object, keys?: string[]): void {
+    stack.push({ holder: holder as Fields, owner, keys, next: 0, end: (keys ?? (holder as unknown[])).length, isUnused });
   }
 
   function record(fields: object, of?: Of): object {
     const result = met(fields, of);
-    enter(fields, Object.keys(fields));
+    enter(fields, result, Object.keys(fields));
     return result;
   }
 
-  function lacking(what: string, frame: Frame): undefined {
-    if (!frame.isUnused) throw new TypeError(`the saved state has ${what}`);
+  /** The default stand-in also fits where a getter was. */
+  function lacking(what: string, frame: Frame, standIn: object = () => {}): object {
+    if (!frame.isUnused) lack ??= [standIn, what];
+    return standIn;
+  }
+
+  function cannotLoad(value: unknown): string {
+    const savedAs = new Map<unknown, unknown>();
+    for (const one of pendings.values()) savedAs.set(one, pieces[one.piece]).set(one.value, pieces[one.piece]);
+    return `cannot load this${pathTo(pieces[0], value, known, savedAs)}`;
+  }
+
+  /** Returns what stands for the value that is made of a piece. `find` returns a text if this version cannot make it. */
+  function pending(piece: number, frame: Frame, find: () => Pending | string): object {
+    const found = pendings.get(piece) ?? find();
+    if (typeof found === "string") return lacking(found, frame);
+    pendings.set(piece, found);
+    resolver.holders.add(frame.owner);
+    return found;
+  }
+
+  function defined(piece: number, name: string, index: number | undefined): Pending | string {
+    const prototype = kinds.prototypeOf(name, index);
+    if (typeof prototype === "string") return prototype;
+    const definition = definedSaves.get(prototype);
+    if (!definition) return `a ${name}, for which the top level of this version does not call \`defineSave\``;
+    const link = (object: object, data: unknown): void => {
+      try {
+        definition.link?.(object, data);
+      } catch (error) {
+        throw failure(`${cannotLoad(object)}: the \`link\` of ${name} has failed`, error);
+      }
+    };
+    const load = (data: unknown): object => {
+      const object = definition.load(data);
+      if (!Object.prototype.isPrototypeOf.call(prototype, object)) throw new TypeError(`it must return a ${name}`);
+      links?.push(() => link(object, data));
+      return object;
+    };
+    return new Pending(name, piece, load, true);
+  }
+
+  function pointer(piece: number, name: string): Pending | string {
+    const adapter = adapters.find((one) => one.name === name);
+    return adapter ? new Pending(name, piece, (data) => adapter.restore(data)) : ofAnotherBuild(`an object of ${name}`);
   }
 
   /** Returns the value. What it holds follows when its frame is worked off. */
@@ -109,7 +168,7 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
         return objects[body];
       case "array": {
         const result = met(body, of);
-        enter(body);
+        enter(body, result);
         return result;
       }
       case "class":
@@ -143,6 +202,10 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
         return described(body, packed[2], packed[3], frame, of);
       case "tree":
         return tree(body, packed[2]);
+      case "defined":
+        return pending(body, frame, () => defined(body, packed[2], packed[3]));
+      case "pointer":
+        return pending(body, frame, () => pointer(body, packed[2]));
       case "symbol":
         return Symbol.for(body);
       case "well-known":
@@ -158,9 +221,10 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
   function tree(base64: string, rest: unknown[]): unknown {
     const holes: [holder: object, key: unknown][] = [];
     const around = engine.unpackTree(Uint8Array.fromBase64(base64), objects, holes) as unknown[];
-    enter(rest);
+    enter(rest, rest);
     fills.push(() => {
       holes.forEach(([holder, key], at) => {
+        if (rest[at] instanceof Pending) resolver.holders.add(holder);
         if (holder instanceof Map) holder.set(key, rest[at]);
         else (holder as Fields)[key as string] = rest[at];
       });
@@ -172,7 +236,7 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
   function collection(object: Set<unknown> | Map<unknown, unknown>, items: unknown[], of?: Of): object {
     const isSet = object instanceof Set;
     const result = met(object, of);
-    enter(items);
+    enter(items, result);
     fills.push(() => {
       // A class may have replaced these methods.
       if (isSet) for (const item of items) Set.prototype.add.call(object, item);
@@ -183,12 +247,14 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
 
   function described(packed: object, properties: unknown[], isExtensible: boolean, frame: Frame, of?: Of): unknown {
     // The properties were packed after all else that the object holds.
-    enter(properties);
+    enter(properties, properties);
     const own = stack[stack.length - 1];
     const result = open(packed, frame, of);
     const object = copy;
     own.isUnused = isUnused;
-    if (!isUnused) fills.push(() => define(object, properties, isExtensible));
+    own.owner = result as object;
+    if (!isUnused)
+      fills.push(() => define(object, properties, isExtensible, (...fixed) => locks.push(() => Object.defineProperty(result, ...fixed))));
     return result;
   }
 
@@ -198,19 +264,24 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
       const [kind, piece, place] = packed as [string, number, number];
       const [owner, origin] = [pieces[piece] as object, named[place]];
       if (typeof origin === "function") {
-        if (!remade.has(piece)) remade.set(piece, kind === "arrow" ? arrow(origin as Maker, owner) : bound(origin, owner));
+        const make = (self: unknown): object => (kind === "arrow" ? arrow(origin as Maker, self as object) : bound(origin, self as object));
+        if (owner instanceof Pending)
+          remade.set(
+            piece,
+            pending(piece, frame, () => new Pending(owner.name, piece, make)),
+          );
+        else if (!remade.has(piece)) remade.set(piece, make(owner));
         frame.holder[key] = remade.get(piece);
         continue;
       }
       // A field that the class has lost, or has turned into a method, goes as a method does.
       const isItsField = kind === "arrow" && frame.holder === owner && String(names[place][1]).endsWith(`.${key}`);
       if (isItsField && !assignsOtherwise(owner, key as string)) delete frame.holder[key];
-      else lacking(`the function ${nameAt(names, place)}, which this version lacks`, frame);
+      else frame.holder[key] = lacking(`the function ${nameAt(names, place)}, which this version lacks`, frame);
     }
   }
 
-  const pieces: unknown[] = Array.isArray(root) && root[0] === "pieces" ? root[1] : [root];
-  enter(pieces);
+  enter(pieces, pieces);
   while (stack.length > 0) {
     const depth = stack.length;
     const frame = stack[depth - 1];
@@ -221,29 +292,48 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
       const packed = holder[key];
       if (typeof packed !== "object" || packed === null) continue;
       const kind = Array.isArray(packed) && packed[0];
-      if (kind === "piece") cuts.push([holder, key, (packed as number[])[1]]);
+      if (kind === "piece") cuts.push([frame, key, (packed as number[])[1]]);
       else if (kind === "arrow" || kind === "bound") unmade.push([frame, key, packed as unknown[]]);
       else holder[key] = open(packed, frame);
     }
     frame.next = next;
     if (stack.length === depth) stack.pop();
   }
-  for (const [holder, key, place] of cuts) holder[key] = pieces[place];
+  for (const [{ holder, owner }, key, place] of cuts) {
+    holder[key] = pieces[place];
+    if (holder[key] instanceof Pending) resolver.holders.add(owner);
+  }
   remake();
   for (const fill of fills) fill();
+  if (lack) throw new TypeError(`${cannotLoad(lack[0])}: the saved state has ${lack[1]}`);
   for (const [constant, object, place] of changed) {
     if (!overwrite(constant, object)) throw new TypeError(`the match has changed ${nameAt(names, place)}, which this version has frozen`);
   }
   for (const [object, complete] of incomplete) complete(object);
+  try {
+    resolver.resolve([...pendings.values()]);
+  } catch (error) {
+    const { failed } = resolver;
+    throw failed ? failure(`${cannotLoad(failed)}: the \`load\` of ${failed.name} has failed`, error) : error;
+  }
+  for (const lock of locks) lock();
   return pieces[0];
 }
 
-function define(object: object, properties: unknown[], isExtensible: boolean): void {
+/** A property that holds a `Pending` stays configurable, and `lockLater` gets what it is to become. */
+function define(
+  object: object,
+  properties: unknown[],
+  isExtensible: boolean,
+  lockLater: (key: PropertyKey, flags: PropertyDescriptor) => void,
+): void {
   for (let at = 0; at < properties.length; at += 4) {
     const [key, flags, value, set] = properties.slice(at, at + 4) as [PropertyKey, number, () => unknown, () => void];
     const common = { enumerable: (flags & ENUMERABLE) !== 0, configurable: (flags & CONFIGURABLE) !== 0 };
     const own = flags & ACCESSOR ? { get: value, set } : { value, writable: (flags & WRITABLE) !== 0 };
-    Object.defineProperty(object, key, { ...common, ...own });
+    const isPending = value instanceof Pending;
+    if (isPending) lockLater(key, common);
+    Object.defineProperty(object, key, { ...common, ...own, configurable: common.configurable || isPending });
   }
   if (!isExtensible) Object.preventExtensions(object);
 }

@@ -1,5 +1,6 @@
 // `WebAssembly.Module` and `WebAssembly.Instance`. The build reads and compiles a module (runtime/src/wasm/preinit/packages.rs).
 
+import { memoryOwners } from "./adapters.ts";
 import { engine } from "./host.ts";
 import { CompileError, LinkError } from "./wasm-errors.ts";
 import { mustBeOpen, owner, refusal } from "./wasm-loading.ts";
@@ -158,6 +159,7 @@ export class Instance {
     const made = ask<object>({ instantiate: { module: read.number, owner: read.owner, element, ...window } });
     if ("error" in made) throw new LinkError(refusal(made.error, read.owner));
     hasInstances = true;
+    if (memory) memoryOwners.push(read.owner);
     if (memory) windowOf(memory).attach(instance);
     else engine.wasm.place(instance, 0, 0);
 

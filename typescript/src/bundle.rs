@@ -65,6 +65,7 @@ impl Project {
 
     /// `script` is the file of a module; tests have none.
     fn bundle(&mut self, entry: &str, packages: &[(&str, &str)], script: Option<&str>) -> Result<Vec<u8>, ScriptError> {
+        let entry = &*format!("{entry} {}", crate::carry::rapier::MENTION);
         let graph = self.graph(&Target {
             built_in: [&[("entry.js", entry)], SDK].concat(),
             entries: 1,

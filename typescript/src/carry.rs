@@ -1,11 +1,13 @@
 //! The build's part in carrying a match over to its next version. It gives names to the top level of the author's files (`constants`),
-//! rewrites the functions that can be made again (`arrows`), and warns of what would be lost or refused (`outline`, `warnings`).
+//! rewrites the functions that can be made again (`arrows`), finds Rapier (`rapier`), and warns of what would be lost or refused
+//! (`outline`, `warnings`).
 //!
 //! It works on linked code, and leaves each line where it is.
 
 mod arrows;
 mod constants;
 mod outline;
+pub(crate) mod rapier;
 mod warnings;
 
 use oxc_allocator::Allocator;
@@ -25,7 +27,8 @@ use crate::link::Linked;
 use crate::strip::Format;
 
 /// Rewrites each ES module of the author. Returns the warnings for the match in the file `script`.
-pub(crate) fn prepare(modules: &mut [Linked], script: Option<&str>) -> Result<Vec<String>, ScriptError> {
+pub(crate) fn prepare(modules: &mut Vec<Linked>, script: Option<&str>) -> Result<Vec<String>, ScriptError> {
+    rapier::adapt(modules);
     with_deep_stack(|| {
         let mut outlines = Vec::new();
         for module in modules {
@@ -41,9 +44,10 @@ pub(crate) fn prepare(modules: &mut [Linked], script: Option<&str>) -> Result<Ve
             let scoping = SemanticBuilder::new().build(&program).semantic.into_scoping();
             let declared = top_level(&program);
             let arrows = Arrows::find(&declared, &scoping);
-            outlines.push(Outline::of(&source, &program, &declared, &scoping, &arrows));
+            let outline = Outline::of(&source, &program, &declared, &scoping, &arrows);
             (module.code, module.moved) = arrows.rewrite(&code, &source.for_engine().places);
-            module.code += &constants::declaration(&module.name, &scoping, arrows.makers());
+            module.code += &constants::declaration(&outline, &scoping, arrows.makers());
+            outlines.push(outline);
         }
         Ok(script.map(|script| warnings::of(&outlines, script)).unwrap_or_default())
     })

@@ -6,6 +6,7 @@ macro_rules! files {
 
 /// Names and texts.
 pub static SDK: &[(&str, &str)] = files!(
+    "adapters.ts",
     "arguments.ts",
     "arrows.ts",
     "awaited.ts",
@@ -25,6 +26,7 @@ pub static SDK: &[(&str, &str)] = files!(
     "declarations.ts",
     "deep-json.ts",
     "defaults.ts",
+    "define-save.ts",
     "elo.ts",
     "encoding.ts",
     "facts.ts",
@@ -47,6 +49,12 @@ pub static SDK: &[(&str, &str)] = files!(
     "mock-store.ts",
     "mock.ts",
     "origins.ts",
+    "pending.ts",
+    "rapier-api.ts",
+    "rapier-controllers.ts",
+    "rapier-events.ts",
+    "rapier-worlds.ts",
+    "rapier.ts",
     "recorder.ts",
     "refusal.ts",
     "replica.ts",

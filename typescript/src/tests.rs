@@ -164,6 +164,7 @@ fn a_page_gets_schemas_from_rookery_and_nothing_of_the_engine() {
     assert_eq!(
         of_sdk.collect::<Vec<_>>(),
         [
+            "define-save.ts.js",
             "elo.ts.js",
             "fitting.ts.js",
             "index.ts.js",

@@ -36,14 +36,6 @@ export function played(name, version, Scene, library) {
       this.hash = hashed(this.hash, this.state.bodies);
       this.state.steps += 1;
     }
-
-    save() {
-      return { state: this.state, until: this.until, hash: this.hash, scene: this.scene.save?.() };
-    }
-
-    load(_ctx, _setup, { state }) {
-      Object.assign(this, state, { scene: new Scene(library, state.scene) });
-    }
   };
 }
 

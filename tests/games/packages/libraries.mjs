@@ -34,9 +34,10 @@ export async function inNode(name) {
  */
 export function writeProject(dir, name, call) {
   if (mkdirSync(dir, { recursive: true })) symlinkSync(join(here, "node_modules"), join(dir, "node_modules"));
-  for (const file of ["game.js", "rows.js", sceneOf(name)]) cpSync(join(here, file), join(dir, file));
+  for (const file of ["game.js", "rows.js", "saving.js", sceneOf(name)]) cpSync(join(here, file), join(dir, file));
   const library = name === "box2d-wasm" ? "await imported()" : name.endsWith("-compat") ? "(await imported.init(), imported)" : "imported";
   const imports = `import imported from "${name}"; import * as game from "./game.js"; import { Scene } from "./${sceneOf(name)}";`;
   writeFileSync(join(dir, "match.js"), `${imports}\nconst library = ${library};\nexport default game.${call};\n`);
+  writeFileSync(join(dir, "saving.test.js"), `${imports} import { testSaving } from "./saving.js";\ntestSaving(${library});\n`);
   return join(dir, "match.js");
 }

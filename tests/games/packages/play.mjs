@@ -75,8 +75,9 @@ async function play(cluster, name) {
   assert.match(await first.ask("/metrics"), new RegExp(`traps_total{(?=.*module="${module}")(?=.*kind="trap").*} 1$`, "m"));
   await meanwhile(120, 240, () => moveTo(second));
   await meanwhile(240, 420, () => second.stop("SIGKILL"));
-  // A world that the SIMD build 0.19 has restored goes another way, in Node.js too.
+  // A world that Rapier 0.19 has restored goes another way, in Node.js too.
   const hasSnapshots = sceneOf(name) === "rapier.js" && !name.includes("simd");
+  if (hasSnapshots) await rookery("test", join(dir, module));
   if (hasSnapshots) took.push(await publish("2.0.0"));
   await meanwhile(420, STEPS, () => hasSnapshots && rookery("match", "upgrade", match.id, ...ops));
   await match.send("end");

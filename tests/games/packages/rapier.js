@@ -5,11 +5,9 @@ import { BODIES } from "./rows.js";
 const vector = (x, y, z = 0) => ({ x, y, z });
 
 export class Scene {
-  /** A new scene, or the one that `save` has returned. */
-  constructor(RAPIER, saved) {
-    this.world = saved ? RAPIER.World.restoreSnapshot(Uint8Array.fromBase64(saved.snapshot)) : new RAPIER.World(vector(0, -10));
-    if (!this.world) throw new Error("this version of Rapier cannot read the snapshot");
-    this.bodies = saved ? saved.handles.map((handle) => this.world.getRigidBody(handle)) : this.fill(RAPIER);
+  constructor(RAPIER) {
+    this.world = new RAPIER.World(vector(0, -10));
+    this.bodies = this.fill(RAPIER);
   }
 
   fill({ ColliderDesc, RigidBodyDesc, Vector3 }) {
@@ -45,9 +43,5 @@ export class Scene {
       row.y = y;
       row.z = z;
     }
-  }
-
-  save() {
-    return { snapshot: this.world.takeSnapshot().toBase64(), handles: this.bodies.map((body) => body.handle) };
   }
 }

@@ -38,6 +38,8 @@ pub(super) struct Outline {
     pub(super) results: Vec<(Callee, Vec<Holds>)>,
     /// Where the result of an `import *` is called.
     pub(super) called_namespaces: Vec<(Place, String)>,
+    /// The classes that it passes to `defineSave`.
+    pub(super) with_defined_save: Vec<Path>,
 }
 
 /// A declaration of the top level. One that is no class has a single member, without a name.
@@ -49,6 +51,8 @@ pub(super) struct Unit {
     pub(super) has_manifest: bool,
     pub(super) transient: Vec<String>,
     pub(super) private_at: Option<Place>,
+    /// Where each field is declared, or else first assigned.
+    pub(super) fields: BTreeMap<String, Place>,
     /// The initial value of each field counts as a constructor.
     pub(super) members: Vec<Member>,
 }
@@ -137,6 +141,9 @@ impl Outline {
             }
             reader.outline.units.push(std::mem::take(&mut reader.unit));
         }
+        for statement in &program.body {
+            reader.defined_save(statement);
+        }
         reader.outline
     }
 }
@@ -215,6 +222,10 @@ impl<'a> Reader<'_> {
                 self.unit.private_at = Some(self.place(element.span().start));
             }
             let name = key.and_then(|key| key.name()).unwrap_or_default();
+            if matches!(element, ClassElement::PropertyDefinition(field) if !field.r#static) {
+                let place = self.place(element.span().start);
+                self.unit.fields.insert(name.to_string(), place);
+            }
             match element {
                 ClassElement::MethodDefinition(method) => {
                     self.member(&name, !method.r#static, |reader| reader.function(&method.value))
@@ -227,6 +238,7 @@ impl<'a> Reader<'_> {
                 // Static fields have become these under `useDefineForClassFields: false`.
                 ClassElement::StaticBlock(block) => {
                     for statement in &block.body {
+                        self.defined_save(statement);
                         if let Statement::ExpressionStatement(statement) = statement
                             && let Expression::AssignmentExpression(assignment) = &statement.expression
                             && let Some(name) = assigned_field(assignment)
@@ -237,6 +249,24 @@ impl<'a> Reader<'_> {
                 }
                 _ => {}
             }
+        }
+    }
+
+    /// Notes the class if this statement, of the top level or of a static block, calls `defineSave`.
+    fn defined_save(&mut self, statement: &Statement<'a>) {
+        if let Statement::ExpressionStatement(statement) = statement
+            && let Expression::CallExpression(call) = &statement.expression
+            && let Some(callee) = self.path(&call.callee)
+            && let Some((_, theirs)) = self.outline.imports.get(&callee[0])
+            && callee
+                .get(1)
+                .or(theirs.as_ref())
+                .is_some_and(|name| name == "defineSave")
+            && let Some(class) = call.arguments.first().and_then(Argument::as_expression)
+        {
+            // `this`, or the inner name of a class, is no variable of the top level.
+            let class = self.path(class).or_else(|| Some(vec![self.unit.variable.clone()?]));
+            self.outline.with_defined_save.extend(class);
         }
     }
 
@@ -255,6 +285,8 @@ impl<'a> Reader<'_> {
     /// Reads `this.name = value`. An arrow function that the constructor puts there counts as a method.
     fn field(&mut self, name: &str, value: &Expression<'a>, is_on_demand: bool) {
         let value = value.without_parentheses();
+        let place = self.place(value.span().start);
+        self.unit.fields.entry(name.into()).or_insert(place);
         match value {
             Expression::ArrowFunctionExpression(arrow) if self.body.member.name == CONSTRUCTOR => {
                 self.member(name, true, |reader| reader.arrow(arrow));

@@ -343,11 +343,14 @@ impl<'o> Review<'o> {
     /// Follows all that the objects of a class store. Returns the parameters of `new` that are among it.
     fn keep_object(&mut self, class: UnitId) -> BTreeSet<usize> {
         let mut parameters = BTreeSet::new();
+        if self.has_defined_save(class) {
+            return parameters;
+        }
         for one in self.chain(class) {
             if let Some(place) = self.unit(one).private_at {
                 let name = self.unit(class).variable.as_deref().unwrap_or("object");
                 let text = format!(
-                    "a {name} goes into the match's fields, and its `#` members cannot be saved, so {REFUSED}. Write `private` instead"
+                    "a {name} goes into the match's fields, and its `#` members cannot be saved, so {REFUSED}. Write `private` instead, or call `defineSave` for the class"
                 );
                 self.warn("values that cannot be saved", one.0, place, text);
             }
@@ -364,6 +367,13 @@ impl<'o> Review<'o> {
             }
         }
         parameters
+    }
+
+    fn has_defined_save(&self, class: UnitId) -> bool {
+        self.outlines.iter().enumerate().any(|(module, outline)| {
+            let mut paths = outline.with_defined_save.iter();
+            paths.any(|path| self.resolve(module, path) == Some((class, None)))
+        })
     }
 
     fn calls_super(&self, class: UnitId) -> bool {

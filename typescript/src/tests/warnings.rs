@@ -290,3 +290,21 @@ fn a_package_hides_state_in_what_its_functions_change_or_compare_with() {
         );
     }
 }
+
+#[test]
+fn a_class_that_defines_its_save_may_hold_anything() {
+    let lib = "import { defineSave as define } from 'rookery';
+        export class A { #a; weak = new WeakMap(); } define(A, {});
+        export class B { #b; static { define(this, {}); } }
+        export class C { #c; } /*!*/";
+    check("defineSave", lib, "all = [new lib.A(), new lib.B(), new lib.C()];");
+}
+
+#[test]
+fn only_a_script_with_rapier_has_its_adapter() {
+    for (file, expected) in [("rapier.js", true), ("other.js", false)] {
+        let (path, script) = (format!("node_modules/any/{file}"), format!("import 'any/{file}';"));
+        let bundle = built(&[(&path, "export class World {}"), ("match.ts", &script)]);
+        assert_eq!(bundle.contains("drainCollisionEvents"), expected);
+    }
+}

@@ -1,0 +1,143 @@
+// Saves Rapier's worlds as snapshots, and notices the two ways in which one would be lost in silence: no field holds it, or the author's
+// own code restores a snapshot without the `userData` that the world had.
+
+import { running } from "./globals.ts";
+import { engine } from "./host.ts";
+import { caller, withOrigins } from "./origins.ts";
+import { type Carrier, type Rapier, wrap } from "./rapier-api.ts";
+
+const SETS = ["bodies", "colliders", "impulseJoints", "multibodyJoints", "softBodies"];
+const PIPELINES = ["physicsPipeline", "serializationPipeline", "debugRenderPipeline", "queryPipeline"];
+const PARTS = [...SETS, ...PIPELINES, "integrationParameters", "islands", "broadPhase", "narrowPhase", "ccdSolver"];
+
+/** The properties that Rapier itself gives to the members of `SETS`. */
+const OWN = ["handle", "rawSet", "colliderSet", "bodySet", "bodies", "colliders", "_parent", "_shape"];
+
+/** By a set and a property of the author, as in `bodies.userData`: the handles of the members that have it. */
+type Extras = Record<string, number[]>;
+
+/** The author's snapshot ends with its `Extras` as JSON, their length and this number, if there are any. Rapier reads no further than its own part. */
+const EXTRAS_MARK = 0x6b6f_6f72;
+
+interface Use {
+  /** The pointer to a world's bodies stands for the world. */
+  pointer: WeakRef<Rapier>;
+  match: unknown;
+  place: string | undefined;
+}
+
+export class Worlds implements Carrier {
+  readonly paths = PARTS.map((part) => [part, "raw"]);
+  readonly #takeSnapshot: () => Uint8Array;
+  readonly #used = new WeakSet<object>();
+  #uses: Use[] = [];
+  /** While a save runs: the worlds that it has, as in `Use`. */
+  #saved: Set<object> | undefined;
+  /** While a load runs: the worlds that the author has restored. */
+  #restored: [world: Rapier, extras: Extras, place: string | undefined][] | undefined;
+
+  constructor(private readonly rapier: Rapier) {
+    const { World } = rapier;
+    this.#takeSnapshot = World.prototype.takeSnapshot;
+    for (const method of ["step", "createRigidBody", "createCollider"]) {
+      wrap(World.prototype, method, (world, call) => {
+        this.#use(world);
+        return call();
+      });
+    }
+    wrap(World.prototype, "takeSnapshot", (world, call) => (this.#saved?.add(world.bodies.raw) ? withExtras(call(), world) : call()));
+    wrap(World, "restoreSnapshot", (_, call, [snapshot]) => {
+      const world = call();
+      if (world) this.#restored?.push([world, extrasIn(snapshot), caller()]);
+      return world;
+    });
+  }
+
+  save(world: Rapier): object | string {
+    this.#saved?.add(world.bodies.raw);
+    return this.#takeSnapshot.call(world) ?? "a part of a world of which Rapier cannot take a snapshot";
+  }
+
+  load(snapshot: Uint8Array): Rapier {
+    const world = this.rapier.World.restoreSnapshot(snapshot);
+    if (!world) throw new TypeError("Rapier cannot read its snapshot");
+    // Early versions answer queries from a structure that only the next step would fill.
+    if (world.queryPipeline) world.updateSceneQueries();
+    this.#use(world);
+    return world;
+  }
+
+  watchSave<Result>(save: () => Result): [Result, string | undefined] {
+    const saved = new Set<object>();
+    this.#saved = saved;
+    try {
+      const result = save();
+      const lost = this.#uses.find((use) => isAlive(use) && use.match === running() && !saved.has(use.pointer.deref()));
+      const where = lost?.place ? `, first at ${withOrigins(lost.place)}` : "";
+      return [result, lost && `a world of Rapier that no saved field holds${where}. Make it in a field, or \`free\` it after its use`];
+    } finally {
+      this.#saved = undefined;
+    }
+  }
+
+  watchLoad<Result>(load: () => Result): Result {
+    this.#restored = [];
+    try {
+      const result = load();
+      for (const restored of this.#restored) warnOfLosses(...restored);
+      return result;
+    } finally {
+      this.#restored = undefined;
+    }
+  }
+
+  discard(pointer: object): void {
+    this.#uses = this.#uses.filter((use) => use.pointer.deref() !== pointer);
+  }
+
+  #use(world: Rapier): void {
+    const pointer = world.bodies?.raw;
+    if (!pointer || this.#used.has(pointer) || !running()) return;
+    this.#used.add(pointer);
+    this.#uses = [...this.#uses.filter(isAlive), { pointer: new WeakRef(pointer), match: running(), place: caller() }];
+  }
+}
+
+function isAlive({ pointer }: Use): boolean {
+  return Boolean(pointer.deref()?.__wbg_ptr);
+}
+
+function withExtras(snapshot: Uint8Array, world: Rapier): Uint8Array {
+  const extras: Extras = {};
+  for (const set of SETS) {
+    for (const member of world[set]?.getAll() ?? []) {
+      for (const key of Object.keys(member).filter((one) => !OWN.includes(one) && member[one] !== undefined)) {
+        extras[`${set}.${key}`] ??= [];
+        extras[`${set}.${key}`].push(member.handle);
+      }
+    }
+  }
+  if (!snapshot || Object.keys(extras).length === 0) return snapshot;
+  const json = engine.encode(JSON.stringify(extras));
+  const all = new Uint8Array(snapshot.length + json.length + 8);
+  all.set(snapshot);
+  all.set(json, snapshot.length);
+  all.set(new Uint8Array(Uint32Array.of(json.length, EXTRAS_MARK).buffer), all.length - 8);
+  return all;
+}
+
+function extrasIn(snapshot: Uint8Array): Extras {
+  const [length, mark] = new Uint32Array(Uint8Array.from(snapshot.slice(-8)).buffer);
+  return mark === EXTRAS_MARK ? JSON.parse(engine.decode(Uint8Array.from(snapshot.slice(-8 - length, -8)))) : {};
+}
+
+function warnOfLosses(world: Rapier, extras: Extras, place = "`load`"): void {
+  const losses = Object.entries(extras).flatMap(([name, handles]) => {
+    const [set, key] = name.split(/\.(.*)/s);
+    const lost = handles.filter((handle) => world[set]?.get(handle)?.handle === handle && world[set].get(handle)[key] === undefined);
+    return lost.length > 0 ? [`\`${key}\` on ${lost.length} of its ${set}`] : [];
+  });
+  if (losses.length === 0) return;
+  const remedy = "Set it again in `load`, or remove your `save`: a world in a field is saved whole";
+  console.warn(`${withOrigins(place)}: the restored world has lost ${losses.join(" and ")}, which a snapshot lacks. ${remedy}`);
+}
