@@ -1,7 +1,7 @@
 // The template `physics`, by the commands of its README: prediction, a live upgrade and a killed owner in `rookery dev`, whose nodes share one compiled Rapier.
 // Usage: node ball.mjs BINARY EMPTY_DIR OUT_DIR
 
-import { appendFileSync } from "node:fs";
+import { appendFileSync, cpSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { ARRIVE_MS, eventually, expect, play, Tab } from "./stage.mjs";
 import { Workshop } from "./workshop.mjs";
@@ -38,14 +38,22 @@ await play("ball.mjs", Tab, 400, async (stage, { first: binary, second: dir, out
   await shop.run("rookery new ball --template physics && cd ball && npm ci --no-audit --no-fund --prefer-offline");
   await check("the template `physics` passes its tests and the type checker", async () => {
     const said = await shop.run(`cd ball && rookery test && ${TSC}`);
-    expect(said.includes("5 passed"), said);
+    expect(said.includes("7 passed"), said);
+  });
+  await check("Rapier's objects are saved with the fields", async () => {
+    cpSync("tests/games/packages/saving.js", path.join(shop.dir, "ball/saving/saving.js"));
+    const suite = 'import RAPIER from "@dimforge/rapier2d"; import { testSaving } from "./saving.js"; testSaving(RAPIER);';
+    writeFileSync(path.join(shop.dir, "ball/saving/saving.test.js"), suite);
+    const said = await shop.run("cd ball && rookery test saving");
+    expect(said.includes(" 0 failed"), said);
   });
   appendFileSync(path.join(shop.dir, "ball/client/main.ts"), EXPOSE);
   // This ball never comes to rest and never counts as a goal, so it is in flight however long a step of the test takes.
   shop.edit("ball/match.ts", "bounce: 0.9, drag: 0.7", "bounce: 1, drag: 0");
   shop.edit("ball/match.ts", "setRestitution(0.8)", "setRestitution(1).setFriction(0)");
   shop.edit("ball/match.ts", "of CRATES)", "of CRATES.slice(0, 0))");
-  shop.edit("ball/match.ts", "PITCH.x + thing.size", "Infinity");
+  shop.edit("ball/match.ts", "of BARS)", "of BARS.slice(0, 0))");
+  shop.edit("ball/match.ts", "scorer && !this.state.cheer", "false");
   const dev = shop.start("cd ball && exec rookery dev --nodes 3 --port 0");
   const [, ops, url] = await dev.says(/ops=(\S+)\n(?:.*\n)*?open (\S+)\/dev/);
   const tab = await stage.tab("Rook", { viewport: { width: 560, height: 400 } });

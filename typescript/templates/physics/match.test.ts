@@ -2,6 +2,7 @@ import { assert, assertEqual, MockHost, test } from "rookery/testing";
 import Football from "./match.ts";
 import { autopilot } from "./shared/autopilot.ts";
 import { run, STEP_HZ } from "./shared/running.ts";
+import { BALL } from "./shared/state.ts";
 import type { Controls } from "./shared/types.ts";
 
 /** A match of two, in which only the red one plays. */
@@ -15,7 +16,8 @@ function begin() {
     return row;
   };
   const runner = () => found(host.game.state.runners.get(rook));
-  const ball = () => found(host.game.state.things.get(0));
+  const ball = () => found(host.game.state.things.get(BALL));
+  const all = (kind: string) => [...host.game.state.things.values()].filter((thing) => thing.kind === kind);
   const step = (input: Controls = autopilot(runner(), ball())): void => {
     host.message(rook, input);
     host.advance(1000 / STEP_HZ);
@@ -23,7 +25,7 @@ function begin() {
   const playUntil = (isDone: () => unknown): void => {
     for (let steps = 0; !isDone(); steps++, step()) assert(steps < 120 * STEP_HZ, "not within two minutes");
   };
-  return { host, wren, runner, ball, step, playUntil };
+  return { host, wren, runner, ball, all, step, playUntil };
 }
 
 test("goals win the game, and the next one begins", () => {
@@ -58,6 +60,25 @@ test("a player cannot run through another", () => {
   assert(other.x > 10, "the other one was not pushed");
 });
 
+test("the ball breaks a crate, and another comes", () => {
+  const { host, ball, all } = begin();
+  const { x, y } = all("crate")[1];
+  ball().body.setLinvel({ x: 2 * x, y: 2 * y }, true);
+  host.advance(700);
+  assertEqual(all("crate").length, 7);
+  host.game.kickOff();
+  host.advance(5000);
+  assertEqual(all("crate").length, 8);
+});
+
+test("the ball turns a bar around its joint", () => {
+  const { host, ball, all } = begin();
+  const [bar] = all("bar");
+  ball().body.setLinvel({ x: 2, y: 2 * bar.y }, true);
+  host.advance(800);
+  assert(Math.abs(bar.angle) > 0.3 && Math.hypot(bar.x - bar.home.x, bar.y - bar.home.y) < 0.01);
+});
+
 test("a new version continues with the ball in flight", () => {
   const [steady, upgraded] = [begin(), begin()];
   for (const { ball, playUntil } of [steady, upgraded]) playUntil(() => ball().x > 1);
@@ -67,8 +88,10 @@ test("a new version continues with the ball in flight", () => {
   assertEqual(upgraded.host.view(upgraded.wren), steady.host.view(steady.wren));
 });
 
-test("the kick-off after a goal comes in a new version too", () => {
+test("a goal counts after an upgrade in mid-game, and the kick-off comes after another", () => {
   const { host, wren, ball, playUntil } = begin();
+  playUntil(() => ball().x > 1);
+  host.upgrade();
   playUntil(() => host.game.state.cheer);
   host.upgrade();
   host.advance(1600);

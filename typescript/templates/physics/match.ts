@@ -1,27 +1,31 @@
 // A ball game. Rapier's world decides where things are, and each tick copies that into the synced state.
 
 import RAPIER from "@dimforge/rapier2d";
-import type { Context, Manifest, Match, Player, Seat, Setup } from "rookery";
-import { GOAL, GRAIN, PITCH, REACH, RUNNER_RADIUS, run, STEP_HZ } from "./shared/running.ts";
-import { Runner, State, type Team, Thing } from "./shared/state.ts";
+import type { Context, Manifest, Match, Player, Seat } from "rookery";
+import { GOAL, GRAIN, PITCH, type Point, REACH, RUNNER_RADIUS, run, STEP_HZ } from "./shared/running.ts";
+import { BALL, BAR_WIDTH, Runner, State, type Team, Thing } from "./shared/state.ts";
 import { type Controls, Inputs, type Types } from "./shared/types.ts";
 
 // Change these while the ball flies.
 const KINDS = {
   ball: { size: 0.5, mass: 1, bounce: 0.9, drag: 0.7 },
   crate: { size: 0.6, mass: 2.5, bounce: 0.2, drag: 3 },
+  bar: { size: 1.3, mass: 3, bounce: 0.6, drag: 0.4 },
 };
 const KICK = 22;
 const GOALS_TO_WIN = 3;
+const CRATE_RETURNS_MS = 5000;
 
 const CRATES = [-1, 1].flatMap((side) => [-4.5, -1.5, 1.5, 4.5].map((y) => ({ x: side * (4 + Math.abs(y) / 2), y })));
-const KICK_OFF_TIMER = 1;
+const BARS = [-4.5, 4.5].map((y) => ({ x: 0, y }));
+const ORIGIN = { x: 0, y: 0 };
 /** Collision groups: the upper 16 bits say what a collider is, and the lower ones what it meets. Runners pass through walls. */
 const [WALL, RUNNER] = [0x0001_ffff, 0x0002_fffe];
 
 const rounded = (metres: number): number => Math.round(metres / GRAIN) * GRAIN;
 
-type Saved = Pick<Football["state"], "goals" | "cheer"> & { snapshot: string; runners: [Seat, Runner][]; things: [number, Thing][] };
+/** A body's `userData`, which says what the ball has met: a team's target, or the thing with this key. */
+type Tag = { scorer?: Team; key?: number };
 
 export default class Football implements Match<Types> {
   static manifest: Manifest = {
@@ -42,10 +46,20 @@ export default class Football implements Match<Types> {
   state = State.create();
   /** The pitch is seen from above, so it has no gravity. */
   world = new RAPIER.World({ x: 0, y: 0 });
+  events = new RAPIER.EventQueue(true);
+  targets = { red: this.addTarget("red"), blue: this.addTarget("blue") };
+  walls: RAPIER.Collider[] = [];
+  /** A key is never used twice, so a page does not take a new thing for one that has gone. */
+  nextKey = BALL;
 
-  start(): void {
-    this.buildWalls();
-    this.kickOff();
+  start(ctx: Context<Types>): void {
+    this.layOut();
+    // Only the ball asks for events, so it is one of the two colliders in each.
+    this.add("ball", ORIGIN).collider(0).setActiveEvents(RAPIER.ActiveEvents.COLLISION_EVENTS);
+    for (const home of CRATES) this.addCrate(ctx, home);
+    // A joint pins each bar to the ground, where it turns like a turnstile.
+    const ground = this.world.createRigidBody(RAPIER.RigidBodyDesc.fixed());
+    for (const home of BARS) this.world.createImpulseJoint(RAPIER.JointData.revolute(home, ORIGIN), ground, this.add("bar", home), true);
   }
 
   join(_ctx: Context<Types>, { seat, name }: Player): void {
@@ -53,14 +67,14 @@ export default class Football implements Match<Types> {
     const reds = [...runners.values()].filter(({ team }) => team === "red").length;
     const body = this.world.createRigidBody(RAPIER.RigidBodyDesc.dynamic().lockRotations());
     this.world.createCollider(RAPIER.ColliderDesc.ball(RUNNER_RADIUS).setMass(6).setRestitution(0.3).setCollisionGroups(RUNNER), body);
-    const runner = Runner.create({ name, team: 2 * reds > runners.size ? "blue" : "red", body: body.handle });
+    const runner = Runner.create({ name, team: 2 * reds > runners.size ? "blue" : "red", body });
     runners.set(seat, runner);
     this.lineUp(runner);
   }
 
   leave(_ctx: Context<Types>, seat: Seat): void {
     const runner = this.state.runners.get(seat);
-    if (runner) this.world.removeRigidBody(this.bodyOf(runner));
+    if (runner) this.world.removeRigidBody(runner.body);
     this.state.runners.delete(seat);
   }
 
@@ -76,57 +90,65 @@ export default class Football implements Match<Types> {
     const { runners, things } = this.state;
     // A runner's body gets the speed that takes it to where `run` has put the row.
     for (const runner of runners.values()) {
-      const body = this.bodyOf(runner);
+      const { body } = runner;
       const { x, y } = body.translation();
       body.setLinvel({ x: (runner.x - x) * STEP_HZ, y: (runner.y - y) * STEP_HZ }, true);
     }
     this.world.timestep = 1 / STEP_HZ;
-    this.world.step();
+    this.world.step(this.events);
     // If it has arrived, the row stays exactly as its player has predicted it. Only a collision corrects it.
     for (const runner of runners.values()) {
-      const body = this.bodyOf(runner);
+      const { body } = runner;
       const { x, y } = body.translation();
       if (Math.hypot(runner.x - x, runner.y - y) < 0.005) continue;
       const speed = body.linvel();
       Object.assign(runner, { x: rounded(x), y: rounded(y), vx: rounded(speed.x / STEP_HZ), vy: rounded(speed.y / STEP_HZ) });
     }
     for (const thing of things.values()) {
-      const body = this.bodyOf(thing);
-      const { x, y } = body.translation();
+      const { x, y } = thing.body.translation();
       thing.x = x;
       thing.y = y;
-      thing.angle = body.rotation();
-      if (thing.kind === "ball" && Math.abs(x) > PITCH.x + thing.size && !this.state.cheer) this.score(ctx, x > 0 ? "red" : "blue");
+      thing.angle = thing.body.rotation();
     }
+    this.events.drainCollisionEvents((one, other, hasBegun) => {
+      if (hasBegun) for (const handle of [one, other]) this.ballMeets(ctx, this.world.getCollider(handle)?.parent()?.userData as Tag);
+    });
   }
 
-  timer(): void {
-    this.kickOff();
-  }
-
-  /** A new version starts with an empty Rapier, so the world goes over as a snapshot. A move or a take-over needs none of this. */
-  save(): Saved {
-    const { runners, things, goals, cheer } = this.state;
-    return { snapshot: this.world.takeSnapshot().toBase64(), runners: [...runners], things: [...things], goals, cheer };
-  }
-
-  load(_ctx: Context<Types>, _setup: Setup, { state }: { state: unknown }): void {
-    const { snapshot, runners, things, ...rest } = state as Saved;
-    const world = RAPIER.World.restoreSnapshot(Uint8Array.fromBase64(snapshot));
-    if (!world) throw new Error("this version of Rapier cannot read the saved world");
-    this.world.free();
-    this.world = world;
-    // `create` gives defaults to the fields that this version has added.
-    this.state = State.create(rest);
-    for (const [seat, runner] of runners) this.state.runners.set(seat, Runner.create(runner));
-    for (const [key, thing] of things) this.state.things.set(key, Thing.create(thing));
-    // The snapshot was made with the old version's constants.
-    this.buildWalls();
+  /** A new version gets all fields, the world included. Only the constants in that world are still the old version's. */
+  load(): void {
+    this.layOut();
     for (const thing of this.state.things.values()) this.tune(thing);
   }
 
-  private bodyOf(row: Runner | Thing): RAPIER.RigidBody {
-    return this.world.getRigidBody(row.body);
+  kickOff(): void {
+    const { runners, things, cheer } = this.state;
+    if (cheer?.hasWon) this.state.goals = { red: 0, blue: 0 };
+    this.state.cheer = undefined;
+    for (const { body, home } of things.values()) {
+      body.setTranslation(home, true);
+      body.setLinvel(ORIGIN, true);
+      body.setAngvel(0, true);
+    }
+    for (const runner of runners.values()) this.lineUp(runner);
+  }
+
+  addCrate(_ctx: Context<Types>, home: Point): void {
+    this.add("crate", home);
+  }
+
+  private ballMeets(ctx: Context<Types>, { scorer, key = -1 }: Tag = {}): void {
+    if (scorer && !this.state.cheer) {
+      const hasWon = ++this.state.goals[scorer] >= GOALS_TO_WIN;
+      this.state.cheer = { team: scorer, hasWon };
+      ctx.after(hasWon ? 4000 : 1500, "kickOff");
+    }
+    const thing = this.state.things.get(key);
+    if (thing?.kind === "crate") {
+      this.world.removeRigidBody(thing.body);
+      this.state.things.delete(key);
+      ctx.after(CRATE_RETURNS_MS, "addCrate", thing.home);
+    }
   }
 
   private kick(runner: Runner): void {
@@ -135,61 +157,55 @@ export default class Football implements Match<Types> {
       const away = Math.hypot(x, y);
       if (away === 0 || away > RUNNER_RADIUS + REACH + thing.size) continue;
       const speed = KICK / KINDS[thing.kind].mass;
-      this.bodyOf(thing).setLinvel({ x: (x / away) * speed, y: (y / away) * speed }, true);
+      thing.body.setLinvel({ x: (x / away) * speed, y: (y / away) * speed }, true);
     }
-  }
-
-  private score(ctx: Context<Types>, team: Team): void {
-    const hasWon = ++this.state.goals[team] >= GOALS_TO_WIN;
-    this.state.cheer = { team, hasWon };
-    // A match with its own `save` has no `ctx.after`. The node keeps this timer, also through an upgrade.
-    ctx.setTimer(KICK_OFF_TIMER, hasWon ? 4000 : 1500);
-  }
-
-  private kickOff(): void {
-    const { runners, things, cheer } = this.state;
-    if (cheer?.hasWon) this.state.goals = { red: 0, blue: 0 };
-    this.state.cheer = undefined;
-    for (const thing of things.values()) this.world.removeRigidBody(this.bodyOf(thing));
-    things.clear();
-    this.add("ball", 0, 0);
-    for (const { x, y } of CRATES) this.add("crate", x, y);
-    for (const runner of runners.values()) this.lineUp(runner);
   }
 
   private lineUp(runner: Runner): void {
     const mates = [...this.state.runners.values()].filter(({ team }) => team === runner.team);
     const place = { x: runner.team === "red" ? -9 : 9, y: [-3, 3, 0, -6][mates.indexOf(runner) % 4] };
     Object.assign(runner, place, { vx: 0, vy: 0 });
-    this.bodyOf(runner).setTranslation(place, true);
+    runner.body.setTranslation(place, true);
   }
 
-  private add(kind: Thing["kind"], x: number, y: number): void {
-    const body = this.world.createRigidBody(RAPIER.RigidBodyDesc.dynamic().setTranslation(x, y));
+  private add(kind: Thing["kind"], home: Point): RAPIER.RigidBody {
+    const key = this.nextKey++;
+    const body = this.world.createRigidBody(RAPIER.RigidBodyDesc.dynamic().setTranslation(home.x, home.y));
+    body.userData = { key } satisfies Tag;
     this.world.createCollider(RAPIER.ColliderDesc.ball(1), body);
-    const thing = Thing.create({ kind, x, y, body: body.handle });
-    this.state.things.set(this.state.things.size, thing);
+    const thing = Thing.create({ kind, ...home, home: { ...home }, body });
+    this.state.things.set(key, thing);
     this.tune(thing);
+    return body;
+  }
+
+  /** A sensor reports what enters it, and stops nothing. */
+  private addTarget(scorer: Team): RAPIER.Collider {
+    const body = this.world.createRigidBody(RAPIER.RigidBodyDesc.fixed().setUserData({ scorer } satisfies Tag));
+    return this.world.createCollider(RAPIER.ColliderDesc.cuboid(0.6, 20).setSensor(true), body);
   }
 
   /** Gives a body the shape and the material of its kind. It keeps its place and its speed. */
   private tune(thing: Thing): void {
     const { size, mass, bounce, drag } = KINDS[thing.kind];
-    const body = this.bodyOf(thing);
+    const { body } = thing;
     body.setLinearDamping(drag);
     body.setAngularDamping(drag);
     const collider = body.collider(0);
-    collider.setShape(thing.kind === "ball" ? new RAPIER.Ball(size) : new RAPIER.Cuboid(size, size));
+    collider.setShape(thing.kind === "ball" ? new RAPIER.Ball(size) : new RAPIER.Cuboid(size, thing.kind === "bar" ? BAR_WIDTH / 2 : size));
     collider.setMass(mass);
     collider.setRestitution(bounce);
     thing.size = size;
   }
 
-  private buildWalls(): void {
-    for (const collider of this.world.colliders.getAll()) if (!collider.parent()) this.world.removeCollider(collider, false);
+  private layOut(): void {
+    this.targets.red.setTranslationWrtParent({ x: PITCH.x + GOAL.depth, y: 0 });
+    this.targets.blue.setTranslationWrtParent({ x: -PITCH.x - GOAL.depth, y: 0 });
+    for (const old of this.walls.splice(0)) this.world.removeCollider(old, false);
     // A wall is a thick block, so that nothing is squeezed through it.
     const wall = (x: number, y: number): void => {
-      this.world.createCollider(RAPIER.ColliderDesc.cuboid(20, 20).setTranslation(x, y).setRestitution(0.8).setCollisionGroups(WALL));
+      const block = RAPIER.ColliderDesc.cuboid(20, 20).setTranslation(x, y).setRestitution(0.8).setCollisionGroups(WALL);
+      this.walls.push(this.world.createCollider(block));
     };
     for (const side of [-1, 1]) {
       wall(0, side * (PITCH.y + 20));

@@ -3,7 +3,7 @@ import { sync } from "@rookery/client/state";
 import { name, type Types } from "rookery/game";
 import { autopilot } from "../shared/autopilot.ts";
 import { run, STEP_HZ } from "../shared/running.ts";
-import { State } from "../shared/state.ts";
+import { BALL, State } from "../shared/state.ts";
 
 /** `rookery dev` calls this with a new guest. */
 export async function play(game: Rookery): Promise<void> {
@@ -11,7 +11,7 @@ export async function play(game: Rookery): Promise<void> {
   const synced = await sync(match, State);
   const me = synced.predict("runners", match.seat, run);
   setInterval(() => {
-    const ball = synced.state.things.get(0) ?? { x: 0, y: 0 };
+    const ball = synced.state.things.get(BALL) ?? { x: 0, y: 0 };
     // A bot misjudges the ball a little, so that two of them do not block each other for ever.
     me.advance(performance.now(), (runner) => autopilot(runner, { x: ball.x, y: ball.y + 0.4 * Math.sin(Date.now() / 700 + match.seat) }));
   }, 1000 / STEP_HZ);

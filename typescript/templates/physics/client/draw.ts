@@ -1,6 +1,6 @@
 import type { Seen } from "rookery";
 import { GOAL, GROUND, PITCH, REACH, RUNNER_RADIUS } from "../shared/running.ts";
-import type { Runner, State, Thing } from "../shared/state.ts";
+import { BAR_WIDTH, type Runner, type State, type Thing } from "../shared/state.ts";
 import { element } from "./page.ts";
 
 const COLOURS = { red: "#ff6b6b", blue: "#5cb8ff" };
@@ -27,6 +27,9 @@ function drawThing({ kind, size, x, y, angle }: Seen<typeof Thing>): void {
   if (kind === "ball") {
     disc(size, "#fff", "#14201c");
     box(0.35 * size, 0.35 * size, "#14201c");
+  } else if (kind === "bar") {
+    box(size, BAR_WIDTH / 2, "#dfe5dc", "#14201c");
+    disc(BAR_WIDTH / 3, "#14201c");
   } else {
     box(size, size, "#c8924b", "#6b4720");
     box(0.6 * size, 0.6 * size, "#b07a38", "#6b4720");

@@ -1,12 +1,13 @@
 // The state that the node keeps in sync. The match and the page both import this file.
 
+import type { RigidBody } from "@dimforge/rapier2d";
 import { type Infer, t } from "rookery";
 import { GRAIN } from "./running.ts";
 
 /** Metres from the middle of the pitch. Clients blend a smooth field between two ticks, but not over the jump to a kick-off. */
 const coordinate = t.fixed(GRAIN).smooth({ jump: 1 });
-/** The handle of a row's body in Rapier. It stays on the server, and is still right in a restored world. */
-const body = t.local(0);
+/** A row's body in Rapier, which stays on the server. The match gives one to each row, so it needs no default. */
+const body = t.local<RigidBody>(null as never);
 
 const Team = t.enum("red", "blue");
 export type Team = Infer<typeof Team>;
@@ -24,13 +25,19 @@ export const Runner = t.struct({
 });
 export type Runner = Infer<typeof Runner>;
 
-/** What Rapier alone moves. `size` is a ball's radius, and half of a crate's side. */
+/** The key of the ball among the things. */
+export const BALL = 0;
+export const BAR_WIDTH = 0.3;
+
+/** What Rapier alone moves. `size` is a ball's radius, and half the length of a crate or a bar. */
 export const Thing = t.struct({
-  kind: t.enum("ball", "crate"),
+  kind: t.enum("ball", "crate", "bar"),
   size: t.float(),
   x: coordinate,
   y: coordinate,
   angle: t.angle(10).smooth(),
+  /** Where it is at a kick-off. */
+  home: t.local(() => ({ x: 0, y: 0 })),
   body,
 });
 export type Thing = Infer<typeof Thing>;
