@@ -53,7 +53,6 @@ impl Create {
         let (begun, seated_before) = (Instant::now(), workers.seated);
         let (cpu_before, own_before) = (process::cpu(&self.common.server_pid)?, process::own_cpu());
         workers.work_until(&mut swarm, begun + measure)?;
-        workers.measuring = false;
         let seconds = begun.elapsed().as_secs_f64();
         let count = (workers.seated - seated_before) as f64;
         let cpu = process::cpu(&self.common.server_pid)? - cpu_before;
@@ -111,6 +110,7 @@ struct Workers {
     workers: Vec<Worker>,
     created: HashSet<String>,
     latency: Latency,
+    /// Whether the warm-up is over. It stays set while the workers stop, since their last joins may be the slowest.
     measuring: bool,
     stopping: bool,
     seated: u64,

@@ -5,6 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::rc::Rc;
+use std::time::Duration;
 
 use clap::Parser;
 use futures_util::{SinkExt, StreamExt};
@@ -34,7 +35,11 @@ enum Behaviour {
     NeverAcknowledges,
     /// Knows no module.
     Refuses,
+    /// Stands still for [`STALL`] at its first input or join, whichever is named.
+    Stalls(&'static str),
 }
+
+const STALL: Duration = Duration::from_secs(1);
 
 /// A server in its own thread. It ends with the test.
 struct Server {
@@ -110,6 +115,7 @@ struct Rooms {
     made: Cell<u64>,
     received: Cell<u64>,
     asked: Cell<u64>,
+    has_stalled: Cell<bool>,
 }
 
 impl Rooms {
@@ -121,6 +127,7 @@ impl Rooms {
             made,
             received,
             asked,
+            has_stalled: Cell::new(false),
         }
     }
 
@@ -156,6 +163,9 @@ impl Rooms {
     fn answer(&self, outbox: &Outbox, request: &Value) -> Option<Value> {
         let id = &request["id"];
         let target = request["match"].as_str().unwrap_or_default();
+        if matches!(self.behaviour, Behaviour::Stalls(at) if request["type"] == at) && !self.has_stalled.replace(true) {
+            std::thread::sleep(STALL);
+        }
         if id.is_number() {
             self.asked.set(self.asked.get() + 1);
             if self.behaviour == Behaviour::Limits && self.asked.get().is_multiple_of(2) {
@@ -302,6 +312,18 @@ fn a_good_server_gets_a_good_report() {
         let copies = if args.starts_with("echo") { 1.0..=1.0 } else { 2.0..=3.0 };
         assert!(copies.contains(&(delivered / sent)), "{args}: {report}");
         serde_json::from_str::<Value>(&report.to_json()).unwrap();
+    }
+}
+
+#[test]
+fn a_stall_across_the_end_of_the_measurement_shows_in_the_latency() {
+    for (scenario, at) in [
+        ("echo --connections 2", "match.send"),
+        ("fanout --connections 2", "match.send"),
+        ("create --workers 2", "match.join"),
+    ] {
+        let report = load(Behaviour::Stalls(at), &format!("{scenario} --seconds 0.3 --warmup 0")).unwrap();
+        assert!(report.get("max_ms").unwrap() >= STALL.as_millis() as f64, "{report}");
     }
 }
 

@@ -73,7 +73,6 @@ pub(crate) fn run(common: &Common, plan: &Plan) -> anyhow::Result<Report> {
     let before = Sample::take(common, &run)?;
     run.run_until(&mut swarm, measure_until)?;
     let after = Sample::take(common, &run)?;
-    run.measuring = false;
     run.sending = false;
     run.drain(&mut swarm)?;
 
@@ -152,6 +151,7 @@ struct Run {
     members: Vec<Member>,
     started: Instant,
     sending: bool,
+    /// Whether the warm-up is over. It stays set after the last send, since the messages that arrive then may be the slowest.
     measuring: bool,
     sent: u64,
     delivered: u64,
