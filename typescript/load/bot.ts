@@ -7,63 +7,55 @@ import { fileURLToPath } from "node:url";
 import { type Match, Rookery } from "../../clients/typescript/src/index.ts";
 import { Account } from "./account.ts";
 import { isOrdinary, sort } from "./faults.ts";
+import { Inputs } from "./inputs.ts";
 import { importing, type Owner, turnOf, unowned } from "./owners.ts";
+import { timeRequests } from "./requests.ts";
+import { Seats } from "./seats.ts";
 import { Socket } from "./socket.ts";
-import { countShortage, fail, tally } from "./tally.ts";
+import { countShortage, fail } from "./tally.ts";
 
 /** The pause before a bot tries again, or plays another match. A bot that looks for the next match by itself has so long. */
 const AGAIN_MS = 2000;
-/** A bot times one input in so long. */
-const SAMPLE_MS = 1000;
-/** An answer that is missing for so long is counted without waiting for it. */
-const OVERDUE_MS = 5000;
-const NEVER = new Promise<never>(() => {});
 
-/** When each timed request that has no answer yet was due to have it. */
-const awaited = new Set<{ dueAt: number }>();
 let made = 0;
 
 export class Bot implements Owner {
   readonly timers = new Set<NodeJS.Timeout>();
+  readonly seats: Seats;
   isStopped = false;
   readonly #number = ++made;
   readonly #account = new Account(this);
   readonly #game: Rookery;
-  readonly #matches = new Set<Match>();
+  readonly #inputs: Inputs;
   #play: (game: Rookery) => unknown = () => {};
   /** The timers that the top level of the author's files has set. */
   #lasting = new Set<NodeJS.Timeout>();
   #phase: "starting" | "playing" | "returned" | "failed" = "starting";
-  /** Calls that wait for a seat, and for a queue. */
-  readonly #waiting = { seat: 0, queue: 0 };
   #hasArrived = false;
   /** Whether the bot's last match has ended. */
   #hasEnded = false;
-  #sampleAt = 0;
 
   constructor(server: string) {
     const owner = this;
     const WebSocket = class extends Socket {
       constructor(url: string, protocol: string) {
-        super(url, protocol, owner);
+        super(url, protocol, owner, owner.#inputs);
       }
     };
     this.#game = new Rookery(server, { WebSocket, fetch: this.#account.fetch });
     this.#game.on("error", (error) => sort(error, "elsewhere"));
     this.#game.on("link", (_, why) => why && sort(why, "elsewhere"));
-    this.#watchJoins();
+    this.#game.on("link", () => this.#inputs.endLatest());
+    timeRequests(this.#game, this);
+    this.seats = new Seats(this.#game, this, (match) => this.#watch(match));
+    this.#inputs = new Inputs(this, this.seats.matches);
   }
 
   /** Whether the bot has its session and has got its first seat, or has asked for none. */
   get isOnline(): boolean {
     const isConnected = this.#game.link === "online" && (this.#phase === "playing" || this.#phase === "returned");
-    this.#hasArrived ||= isConnected && this.#waiting.seat === 0;
+    this.#hasArrived ||= isConnected && this.seats.calls.seat === 0;
     return isConnected && this.#hasArrived;
-  }
-
-  get isSeated(): boolean {
-    for (const match of this.#matches) if (!match.isOver) return true;
-    return false;
   }
 
   /** Resolves when the bot has tried to sign in. It never rejects. */
@@ -97,7 +89,7 @@ export class Bot implements Owner {
   /** Times a request that no match is involved in. */
   async ping(): Promise<void> {
     await turnOf(this);
-    if (this.isOnline && !this.isStopped) time(this.#game.ping(), 0);
+    if (this.isOnline && !this.isStopped) this.#game.ping().catch(() => {});
   }
 
   async #signIn(): Promise<void> {
@@ -125,7 +117,7 @@ export class Bot implements Owner {
       if (this.isStopped) return;
       sort(error, "play");
       if (!isOrdinary(error)) [this.#phase, this.#hasArrived] = ["failed", false];
-      for (const match of this.#matches) match.leave().catch(() => {});
+      for (const match of this.seats.matches) match.leave().catch(() => {});
       setTimeout(() => this.#run(), AGAIN_MS);
     }
   }
@@ -133,63 +125,19 @@ export class Bot implements Owner {
   /** Without this the load would fade as matches end. */
   #playAgainSoon(): void {
     setTimeout(() => {
-      if (this.#phase !== "returned" || this.isSeated || this.#waiting.seat + this.#waiting.queue > 0) return;
+      const { isSeated, calls } = this.seats;
+      if (this.#phase !== "returned" || isSeated || calls.seat + calls.queue > 0) return;
       this.#hasEnded = false;
       void this.#run();
     }, AGAIN_MS);
   }
 
-  #watchJoins(): void {
-    for (const name of ["quick", "join", "enter", "queue"] as const) {
-      const join = this.#game[name] as (...values: unknown[]) => Promise<Match>;
-      const kind = name === "queue" ? "queue" : "seat";
-      const watched = async (...values: unknown[]) => {
-        this.#waiting[kind]++;
-        // A stopped bot that tries again in a loop must not spin.
-        const match = await join(...values).finally(() => (this.isStopped ? NEVER : this.#waiting[kind]--));
-        this.#watch(match);
-        return match;
-      };
-      Object.assign(this.#game, { [name]: watched });
-    }
-  }
-
   #watch(match: Match): void {
-    if (this.#matches.has(match)) return;
-    this.#matches.add(match);
     this.#hasEnded = false;
-    match.on("left", () => this.#matches.delete(match));
+    this.#inputs.watch(match);
     match.on("over", () => {
-      this.#matches.delete(match);
       this.#hasEnded = true;
       this.#playAgainSoon();
     });
-    const { submit } = match;
-    match.submit = (input) => {
-      const applied = submit(input);
-      const now = performance.now();
-      if (now < this.#sampleAt) return applied;
-      this.#sampleAt = now + SAMPLE_MS;
-      // The answer may come with the next tick.
-      time(applied, match.tickHz > 0 ? 1000 / match.tickHz : 0);
-      return applied;
-    };
-  }
-}
-
-/** Counts how much longer than `graceMs` a request takes. */
-function time(answered: Promise<unknown>, graceMs: number): void {
-  const request = { dueAt: performance.now() + graceMs };
-  awaited.add(request);
-  answered.then(
-    () => awaited.delete(request) && tally.answers.add(performance.now() - request.dueAt),
-    () => awaited.delete(request),
-  );
-}
-
-export function countOverdue(): void {
-  const now = performance.now();
-  for (const request of awaited) {
-    if (now - request.dueAt > OVERDUE_MS && awaited.delete(request)) tally.answers.add(now - request.dueAt);
   }
 }

@@ -1,14 +1,17 @@
-// A process of `rookery load game`, which runs bots in Node.js: `node --preserve-symlinks crowd.js URL…`.
+// A process of `rookery load game`, which runs bots in Node.js: `node --preserve-symlinks crowd.js SLOW_MS WAIT_MS URL…`.
 //
-// Each line of the standard input is the number of bots to have, and is answered with a line of JSON. When the input ends, the bots leave.
+// Each line of the standard input is the number of bots to have, and is answered with a line of JSON. The word `closing` follows the number
+// from the end of a measurement until its last answers have come. When the input ends, the bots leave.
 // `node/tools/src/script/bots.rs` writes the folder that this runs in, and `node/load/src/game/crowd.rs` gives the orders.
 
 import { performance } from "node:perf_hooks";
 import { createInterface } from "node:readline";
 import { format } from "node:util";
-import { Bot, countOverdue } from "./bot.ts";
+import { Bot } from "./bot.ts";
 import { sort } from "./faults.ts";
 import { ownTimers, unowned } from "./owners.ts";
+import { outstanding, setClosing } from "./requests.ts";
+import { SERVERS } from "./settings.ts";
 import { tally } from "./tally.ts";
 
 /** So many bots are loaded and signed in at once. */
@@ -21,7 +24,6 @@ const LEAVE_MS = 100;
 /** Thousands of bots that log would bury the progress. */
 const LOG_LINES_MAX = 10;
 
-const servers = process.argv.slice(2);
 let bots: Bot[] = [];
 let [wanted, starting, pinged, logged] = [0, 0, 0, 0];
 let beatAt = performance.now();
@@ -46,23 +48,26 @@ function beat(): void {
   } while (late > 0);
   beatAt = now;
   if (bots.length >= wanted || starting >= STARTING_MAX || tally.fault) return;
-  const bot = new Bot(servers[bots.length % servers.length]);
+  const bot = new Bot(SERVERS[bots.length % SERVERS.length]);
   bots.push(bot);
   starting += 1;
   void bot.start().then(() => (starting -= 1));
 }
 
 function report(): void {
-  countOverdue();
   const { user, system } = process.cpuUsage();
-  const online = bots.filter((bot) => bot.isOnline);
+  const online = bots.filter((bot) => bot.isOnline).map((bot) => bot.seats);
   const figures = {
     online: online.length,
-    seated: online.filter((bot) => bot.isSeated).length,
+    seated: online.filter((seats) => seats.isSeated).length,
+    asking: online.filter((seats) => seats.hasAsked).length,
+    queued: online.filter((seats) => seats.hasQueued && !seats.isSeated).length,
+    arriving: online.filter((seats) => seats.isArriving).length,
+    overdue: online.filter((seats) => seats.isOverdue).length,
     cpu_s: (user + system) / 1e6,
     busy_s: performance.eventLoopUtilization().active / 1000,
   };
-  process.stdout.write(`${JSON.stringify({ ...tally, ...figures })}\n`);
+  process.stdout.write(`${JSON.stringify({ ...tally, ...figures, ...outstanding() })}\n`);
 }
 
 function log(...values: unknown[]): void {
@@ -80,7 +85,9 @@ process.on("unhandledRejection", (error) => sort(error, "elsewhere"));
 unowned.setInterval(beat, BEAT_MS);
 unowned.setInterval(() => void bots[pinged++ % bots.length]?.ping(), PING_EVERY_MS);
 for await (const line of createInterface({ input: process.stdin })) {
-  await resize(Number(line));
+  const [size, phase] = line.split(" ");
+  setClosing(phase === "closing");
+  await resize(Number(size));
   report();
 }
 await resize(0);

@@ -9,17 +9,31 @@ import { count, fail, tally } from "./tally.ts";
 const ORDINARY = ["match.closed", "match.not_joined", "queue.expired", "offline", "aborted"];
 /** Lasting refusals that depend on the number of players. */
 const CROWDED = ["match.full", "match.too_many"];
+/** Lasting errors that no rule of a game explains: the module or the request is faulty. */
+const BROKEN = /^(bad_message|unknown_type|too_large|match\.input_failed|module\..*|function\.(failed|not_found)|leaderboard\.not_found)$/;
+
+/** The `details` of the errors that are counted. The client keeps that object when it passes an error on as a new one. */
+const counted = new WeakSet<object>();
 
 export function isOrdinary(error: unknown): boolean {
   return error instanceof RookeryError && ORDINARY.includes(error.code);
+}
+
+/** Counts the error of a request once, and returns what it is. A full match is a failure only if the bot does not catch it. */
+export function countAnswer(error: unknown): "failure" | "refusal" | undefined {
+  if (!(error instanceof RookeryError) || isOrdinary(error) || CROWDED.includes(error.code)) return undefined;
+  const isFailure = error.retry || BROKEN.test(error.code);
+  if (!counted.has(error.details)) count(isFailure ? tally.failures : tally.refusals, error);
+  counted.add(error.details);
+  return isFailure ? "failure" : "refusal";
 }
 
 /** `from` is `play` if the error has ended that function. */
 export function sort(error: unknown, from: "play" | "elsewhere"): void {
   if (!(error instanceof RookeryError)) fail(`the bot threw ${describe(error)}`);
   else if (isOrdinary(error)) return;
-  else if (error.retry || CROWDED.includes(error.code)) count(tally.failures, error);
-  else if (from === "elsewhere") count(tally.refusals, error);
+  else if (CROWDED.includes(error.code)) count(tally.failures, error);
+  else if (error.retry || from === "elsewhere") countAnswer(error);
   else fail(`the bot's play ended with ${error.code}: ${[error.message, error.details.reason].filter(Boolean).join(": ")}`);
 }
 

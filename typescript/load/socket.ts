@@ -11,6 +11,12 @@ const [TEXT, BINARY, CLOSE, PING, PONG] = [1, 2, 8, 9, 10];
 const LAST = 0x80;
 const SCRATCH = Buffer.allocUnsafe(64 << 10);
 
+/** Sees the text frames of a socket. */
+export interface Tap {
+  sent(frame: string): void;
+  heard(frame: string): void;
+}
+
 export class Socket {
   binaryType = "arraybuffer";
   onopen: (() => void) | undefined;
@@ -19,6 +25,7 @@ export class Socket {
   onclose: ((event: { code: number; reason: string }) => void) | undefined;
   onerror: unknown;
   readonly #owner: Owner;
+  readonly #tap: Tap;
   readonly #socket: net.Socket;
   #phase: "connecting" | "open" | "closed" = "connecting";
   /** The beginning of a frame, or of the handshake's answer. */
@@ -26,12 +33,13 @@ export class Socket {
   /** The frames of a message that is not complete yet. */
   #message: { kind: number; parts: Buffer[] } | undefined;
 
-  constructor(url: string, protocol: string, owner: Owner) {
+  constructor(url: string, protocol: string, owner: Owner, tap: Tap) {
     const { protocol: scheme, hostname, port, host, pathname } = new URL(url);
     const [name, isTls] = [hostname.replace(/^\[|\]$/g, ""), scheme === "wss:"];
     const onread = { buffer: SCRATCH, callback: (length: number) => this.#read(length) };
     const options = { host: name, port: Number(port || (isTls ? 443 : 80)), onread };
     this.#owner = owner;
+    this.#tap = tap;
     this.#socket = isTls ? tls.connect({ ...options, servername: net.isIP(name) ? "" : name }) : net.connect(options);
     this.#socket.setNoDelay(true);
     this.#socket.on("error", countShortage).on("close", () => this.#closed(1006, ""));
@@ -42,8 +50,10 @@ export class Socket {
   }
 
   send(data: string | Uint8Array): void {
-    if (typeof data === "string") this.#write(TEXT, Buffer.from(data));
-    else this.#write(BINARY, data);
+    if (typeof data === "string") {
+      this.#tap.sent(data);
+      this.#write(TEXT, Buffer.from(data));
+    } else this.#write(BINARY, data);
   }
 
   close(code = 1000): void {
@@ -103,8 +113,11 @@ export class Socket {
     if (kind === PING) this.#write(PONG, payload);
     else if (kind === CLOSE) this.#closed(payload.length >= 2 ? payload.readUInt16BE(0) : 1005, payload.toString("utf8", 2));
     else if (kind === PONG) return;
-    else if (head & LAST && !this.#message) this.onmessage?.({ data: kind === TEXT ? payload.toString() : payload });
-    else {
+    else if (head & LAST && !this.#message) {
+      const data = kind === TEXT ? payload.toString() : payload;
+      if (typeof data === "string") this.#tap.heard(data);
+      this.onmessage?.({ data });
+    } else {
       const message = this.#message ?? { kind, parts: [] };
       message.parts.push(Buffer.from(payload));
       this.#message = head & LAST ? undefined : message;

@@ -26,7 +26,16 @@ export class Histogram {
 /** How often each code came, with its last message. */
 type Errors = Record<string, { count: number; message: string }>;
 
+/** How many requests of a kind have ended, and how many of them failed or took longer than `--slow`. */
+type Counts = { count: number; failed: number; slow: number };
+
 export const tally = {
+  requests: {} as Record<string, Counts>,
+  /** The modules in whose matches bots have sat, and the most players that one of those had. */
+  modules: [] as string[],
+  match_size: 0,
+  /** Whether bots get synced state as published values, because they do not call `sync`. */
+  is_unsynced: false,
   /** The time until an input or a ping was answered. */
   answers: new Histogram(),
   /** How late this process runs its timers. */
@@ -35,9 +44,9 @@ export const tally = {
   bytes_out: 0,
   /** Sockets that a node or the network has closed. */
   closed: 0,
-  /** Requests that the cluster could not serve. */
+  /** Requests that the cluster or the module could not serve. */
   failures: {} as Errors,
-  /** Requests that the game refused, and that no bot has caught. */
+  /** Requests that the game refused. */
   refusals: {} as Errors,
   /** Sockets that this machine had no file or no port for. */
   shortages: {} as Errors,
@@ -49,6 +58,11 @@ export const tally = {
 
 export function count(errors: Errors, { code, message }: { code: string; message: string }): void {
   errors[code] = { count: (errors[code]?.count ?? 0) + 1, message };
+}
+
+export function countsOf(kind: string): Counts {
+  tally.requests[kind] ??= { count: 0, failed: 0, slow: 0 };
+  return tally.requests[kind];
 }
 
 export function fail(fault: string): void {

@@ -4,16 +4,20 @@
 //! its [`figures`], the [`verdict`] says whether they hold, and the [`search`] chooses the next number. The bots are the author's
 //! TypeScript, so they run in processes of Node.js ([`crowd`]).
 //!
-//! Invariant: a number at which the generator ran out is never reported as a capacity.
+//! Invariants: a number at which the generator ran out is never reported as a capacity. A trial holds only if its bots had [`seats`], their
+//! [`requests`] were answered in time, and the matches' [`trouble`] shows that their inputs were played; what cannot be checked is reported.
 
 mod crowd;
 mod figures;
 mod machine;
 mod ramp;
 mod report;
+mod requests;
 mod samples;
 mod search;
+mod seats;
 mod trials;
+mod trouble;
 mod verdict;
 
 use std::path::PathBuf;
@@ -25,6 +29,7 @@ use std::time::Duration;
 use self::report::Report;
 use self::search::{Length, Next, Search};
 use self::trials::Trials;
+pub use self::trouble::TroubleReading;
 pub use self::verdict::Bounds;
 use crate::BadUrl;
 
@@ -48,6 +53,8 @@ pub struct Plan {
     /// The nodes whose metrics are read, and the number of all nodes.
     pub watched: Vec<Watched>,
     pub nodes: usize,
+    /// Reads the trouble of the cluster's matches.
+    pub trouble: Box<dyn Fn() -> TroubleReading>,
     /// PostgreSQL's first process, if it runs on this machine.
     pub database_pid: Option<u32>,
     pub is_json: bool,

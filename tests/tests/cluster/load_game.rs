@@ -1,5 +1,7 @@
 //! `rookery load game` plays an author's bots on real nodes. No test here depends on a time: the bounds of lateness are out of reach.
 
+mod verdicts;
+
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -86,6 +88,8 @@ async fn the_bots_of_the_templates_play_their_games() {
         let report = load(&project, node, arguments).await.report();
         assert_eq!(report["module"], format!("my-{template}"));
         assert_eq!(report["figures"]["seated"], 3, "{report}");
+        assert_eq!(report["verdict"], "holds", "{report}");
+        assert_eq!(report["figures"]["is_unsynced"], false);
     };
     tokio::join!(play("arena"), play("cards"));
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail, ensure};
 use clap::{Args, value_parser};
 use rookery_admin::ops::view::{ClusterView, ModulesView};
-use rookery_load::game::{self, Bounds, Goal, Plan, Watched};
+use rookery_load::game::{self, Bounds, Goal, Plan, TroubleReading, Watched};
 use rookery_platform::signals::{Signal, Signals};
 use rookery_protocol::error::ErrorCode;
 use rookery_tools::operator::{self, OpsClient, OpsError};
@@ -50,9 +50,12 @@ pub(super) struct Game {
     /// How late ticks, and the bots' own timers, may be at the 99th percentile.
     #[arg(long, value_name = "TIME", default_value = "50ms", value_parser = humantime::parse_duration)]
     late: Duration,
-    /// How long answers, and operations of the database, may take at the 99th percentile.
+    /// How long answers of each kind, and operations of the database, may take at the 99th percentile.
     #[arg(long, value_name = "TIME", default_value = "250ms", value_parser = humantime::parse_duration)]
     slow: Duration,
+    /// How long a bot may wait for a seat, for example in a queue.
+    #[arg(long, value_name = "TIME", default_value = "20s", value_parser = humantime::parse_duration)]
+    wait: Duration,
     /// A node's operators' listener; repeat it for each node.
     #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:7702")]
     ops: Vec<String>,
@@ -94,6 +97,7 @@ impl Game {
         if urls.is_empty() {
             urls.extend(ready.iter().map(|node| node.client.clone()));
         }
+        let names: Vec<String> = ready.iter().map(|node| node.name.clone()).collect();
         let interrupted = interruption()?;
         let folder = tempfile::Builder::new().prefix("rookery-bots-").tempdir()?;
         let main = bot.write(folder.path(), &module, &urls[0]);
@@ -110,6 +114,7 @@ impl Game {
             bounds: Bounds {
                 late: self.late,
                 slow: self.slow,
+                wait: self.wait,
             },
             nodejs: self.nodejs,
             processes: self
@@ -118,6 +123,10 @@ impl Game {
             urls,
             watched,
             nodes: ready.len(),
+            trouble: Box::new(move || match clients[0].get::<TroubleReading>("/v1/trouble") {
+                Ok(reading) => reading.expecting(&names),
+                Err(error) => TroubleReading::failed(&error.to_string()),
+            }),
             database_pid: self.database_pid,
             is_json: self.json,
             interrupted,

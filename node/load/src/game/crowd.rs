@@ -12,6 +12,7 @@ use anyhow::{Context, bail, ensure};
 use serde::{Deserialize, Serialize};
 
 use super::Plan;
+use super::requests::Requests;
 use super::samples::Histogram;
 
 /// The oldest version that the program was tried with.
@@ -30,11 +31,21 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(60);
 const LEAVE_WITHIN: Duration = Duration::from_secs(5);
 const CHECK_EVERY: Duration = Duration::from_millis(50);
 
-/// What the bots of one process have met since its start; `typescript/load/tally.ts` explains the fields.
+/// What the bots of one process have met since its start; `typescript/load/tally.ts`, `seats.ts` and `requests.ts` explain the fields.
 #[derive(Debug, Clone, Default, Deserialize)]
 pub(super) struct Tally {
     pub(super) online: u32,
     pub(super) seated: u32,
+    pub(super) asking: u32,
+    pub(super) queued: u32,
+    pub(super) arriving: u32,
+    pub(super) overdue: u32,
+    pub(super) match_size: u32,
+    pub(super) modules: Vec<String>,
+    pub(super) is_unsynced: bool,
+    pub(super) requests: Requests,
+    pub(super) awaited: u64,
+    pub(super) unanswered: BTreeMap<String, u64>,
     pub(super) throttled: u64,
     pub(super) closed: u64,
     pub(super) answers: Histogram,
@@ -64,6 +75,17 @@ pub(super) struct Crowd<'p> {
     processes: Vec<(Child, Receiver<String>)>,
 }
 
+impl Tally {
+    /// Takes the outcomes of requests from a later tally. Traffic and processor time stay those of this one.
+    pub(super) fn take_answers(&mut self, later: Self) {
+        self.requests = later.requests;
+        self.unanswered = later.unanswered;
+        self.answers = later.answers;
+        self.failures = later.failures;
+        self.refusals = later.refusals;
+    }
+}
+
 impl<'p> Crowd<'p> {
     pub(super) fn start(plan: &'p Plan) -> anyhow::Result<Self> {
         check_version(plan)?;
@@ -75,7 +97,8 @@ impl<'p> Crowd<'p> {
             // Each process begins with another node, so that few bots are spread evenly too.
             let urls = plan.urls.iter().cycle().skip(index).take(plan.urls.len());
             let mut command = Command::new(&plan.nodejs);
-            command.args(OPTIONS).arg(&plan.main).args(urls);
+            let bounds_ms = [plan.bounds.slow, plan.bounds.wait].map(|time| (1e3 * time.as_secs_f64()).to_string());
+            command.args(OPTIONS).arg(&plan.main).args(bounds_ms).args(urls);
             // Ctrl-C reaches only the generator, which lets the bots leave their seats.
             rookery_platform::process::shield_from_ctrl_c(&mut command);
             command.env_remove("ROOKERY_OPS_TOKEN");
@@ -90,12 +113,21 @@ impl<'p> Crowd<'p> {
 
     /// Orders so many bots in all, and returns each process's counts. Fails if a bot has a fault.
     pub(super) fn order(&mut self, bots: u32) -> anyhow::Result<Vec<Tally>> {
+        self.tell(bots, "playing")
+    }
+
+    /// Ends a measurement, and returns each process's counts. Until the next order, only requests from before the end are counted.
+    pub(super) fn close(&mut self, bots: u32) -> anyhow::Result<Vec<Tally>> {
+        self.tell(bots, "closing")
+    }
+
+    fn tell(&mut self, bots: u32, phase: &str) -> anyhow::Result<Vec<Tally>> {
         let count = self.processes.len() as u32;
         for ((child, _), index) in self.processes.iter_mut().zip(0..) {
             let share = bots / count + u32::from(index < bots % count);
             let input = child.stdin.as_mut().expect("it is piped");
             // A process that has ended is noticed below.
-            let _ = input.write_all(format!("{share}\n").as_bytes());
+            let _ = input.write_all(format!("{share} {phase}\n").as_bytes());
         }
         let until = Instant::now() + ANSWER_WITHIN;
         let answer = |(child, answers): &mut (Child, Receiver<String>)| loop {

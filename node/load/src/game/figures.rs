@@ -10,7 +10,10 @@ use serde::Serialize;
 
 use super::crowd::{Errors, Tally};
 use super::machine::Machine;
+use super::requests::Requests;
 use super::samples::{Histogram, Samples};
+use super::seats::Seats;
+use super::trouble::Trouble;
 
 /// All counters at one moment.
 #[derive(Debug, Clone)]
@@ -29,16 +32,23 @@ pub(super) struct Figures {
     /// The bots that were online, on average, and those with a seat at the end.
     pub(super) online: f64,
     pub(super) seated: u32,
-    /// The nodes' processor time in a second, for each of their sessions.
+    pub(super) seats: Seats,
+    /// The nodes' processor time in a second, for each player. Sessions of other generators are taken to be seated as often as ours.
     pub(super) cpu_us_per_player: Option<f64>,
-    /// The bytes in a second that a bot has received and sent.
+    /// The bytes in a second that the bots have received and sent, for each player.
     pub(super) bytes_down_per_player: f64,
     pub(super) bytes_up_per_player: f64,
     /// The time until an input or a ping was answered, less a tick for an input.
     pub(super) answer_p99_ms: Option<f64>,
-    /// Requests that the cluster could not serve, and those that the game refused and no bot caught.
+    /// Requests that the cluster or the module could not serve, and those that the game refused.
     pub(super) failures: Errors,
     pub(super) refusals: Errors,
+    pub(super) requests: Requests,
+    /// The trouble of the bots' modules, and why it may be incomplete.
+    pub(super) trouble: Vec<Trouble>,
+    pub(super) unchecked: Option<String>,
+    /// Whether bots got synced state as published values, because they do not call `sync`.
+    pub(super) is_unsynced: bool,
     pub(super) nodes: Vec<NodeFigures>,
     pub(super) database: DatabaseFigures,
     pub(super) generator: GeneratorFigures,
@@ -102,18 +112,20 @@ pub(super) struct GeneratorFigures {
 }
 
 impl Figures {
-    /// `online` is the average between the readings.
-    pub(super) fn between(before: &Reading, after: &Reading, online: f64) -> Self {
+    /// `seats` is the average between the readings.
+    pub(super) fn between(before: &Reading, after: &Reading, seats: Seats) -> Self {
         let seconds = after.at_s - before.at_s;
         let bots = || before.bots.iter().zip(&after.bots);
         let rates = |count: fn(&Tally) -> f64| bots().map(move |(then, now)| (count(now) - count(then)) / seconds);
         let errors = |of: fn(&Tally) -> &Errors| new_errors(bots().map(|(then, now)| (of(then), of(now))));
         let (mut answers, mut lag_p99_ms) = (Histogram::default(), 0_f64);
+        let mut requests = Requests::default();
         for (then, now) in bots() {
             let mut lag = Histogram::default();
             lag.add_gain(&then.lag, &now.lag);
             lag_p99_ms = lag_p99_ms.max(lag.p99_ms().unwrap_or(0.0));
             answers.add_gain(&then.answers, &now.answers);
+            requests.add_gain(&then.requests, &now.requests, &now.unanswered);
         }
         let (mut nodes, mut all) = (Vec::new(), Samples::default());
         for ((_, then), (name, now)) in before.nodes.iter().zip(&after.nodes) {
@@ -123,19 +135,25 @@ impl Figures {
         }
         let cpu = all.sum("cpu_seconds_total") / seconds;
         let sessions: u64 = nodes.iter().map(|node| node.sessions).sum();
+        let all_players = sessions as f64 * seats.players() / seats.online.max(f64::EPSILON);
         let database_cpu = before.database_cpu_s.zip(after.database_cpu_s);
         let database_cpu = database_cpu.map(|(then, now)| (now - then).max(0.0) / seconds);
         let (machine, machine_then) = (after.machine, before.machine);
         Self {
             seconds,
-            online,
+            online: seats.online,
+            seats,
             seated: after.bots.iter().map(|tally| tally.seated).sum(),
-            cpu_us_per_player: (sessions > 0).then(|| 1e6 * cpu / sessions as f64),
-            bytes_down_per_player: rates(|tally| tally.bytes_in).sum::<f64>() / online.max(1.0),
-            bytes_up_per_player: rates(|tally| tally.bytes_out).sum::<f64>() / online.max(1.0),
+            cpu_us_per_player: (all_players > 0.0).then(|| 1e6 * cpu / all_players),
+            bytes_down_per_player: rates(|tally| tally.bytes_in).sum::<f64>() / seats.players().max(1.0),
+            bytes_up_per_player: rates(|tally| tally.bytes_out).sum::<f64>() / seats.players().max(1.0),
             answer_p99_ms: answers.p99_ms(),
             failures: errors(|tally| &tally.failures),
             refusals: errors(|tally| &tally.refusals),
+            requests,
+            trouble: Vec::new(),
+            unchecked: None,
+            is_unsynced: after.bots.iter().any(|tally| tally.is_unsynced),
             nodes,
             database: DatabaseFigures {
                 is_down: after.nodes.iter().any(|(_, now)| now.sum("store_up") == 0.0),
@@ -229,6 +247,13 @@ fn new_errors<'e>(pairs: impl Iterator<Item = (&'e Errors, &'e Errors)>) -> Erro
 mod tests {
     use super::*;
 
+    const LOBBY: Seats = Seats {
+        online: 50.0,
+        wanted: 0.0,
+        taken: 0.0,
+        overdue: 0.0,
+    };
+
     fn reading(at_s: f64, database_cpu_s: Option<f64>) -> Reading {
         let store = |operation, took: f64| {
             let series = |part| format!("rookery_store_seconds_{part}{{operation=\"{operation}\"}}");
@@ -259,13 +284,13 @@ mod tests {
     #[test]
     fn costs_are_of_all_nodes_and_a_batch_is_not_counted_beside_its_writes() {
         let round = |value: f64| (1e3 * value).round() / 1e3;
-        let figures = Figures::between(&reading(100.0, None), &reading(110.0, None), 50.0);
+        let figures = Figures::between(&reading(100.0, None), &reading(110.0, None), LOBBY);
         assert_eq!(figures.cpu_us_per_player.map(round), Some(3_000.0));
         let database = figures.database;
         let commits = database.by_operation["commit"];
         let found = [database.operations_per_s, database.under_way, database.share, commits];
         assert_eq!(found.map(round), [20.0, 0.2, 0.25, 0.75]);
-        let measured = Figures::between(&reading(100.0, Some(7.0)), &reading(110.0, Some(8.5)), 50.0);
+        let measured = Figures::between(&reading(100.0, Some(7.0)), &reading(110.0, Some(8.5)), LOBBY);
         assert_eq!(round(measured.database.share), 0.2);
     }
 }

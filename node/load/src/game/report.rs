@@ -13,6 +13,9 @@ use super::verdict::{Resource, cpu_share, listed, percent};
 /// How many kinds of the database's operations are named.
 const OPERATIONS_SHOWN: usize = 3;
 
+const UNSYNCED: &str = "the bot does not call `sync` of @rookery/client/state, so it gets the synced state as published values. \
+    That costs far more traffic and processor time than a player who calls it";
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Verdict {
@@ -30,9 +33,9 @@ enum Verdict {
 pub(super) struct Report {
     module: String,
     verdict: Verdict,
-    /// The players of a steady run, or those that a search has confirmed.
+    /// The bots of a steady run, or those that a search has confirmed.
     players: u32,
-    /// Null unless the verdict is `capacity`.
+    /// `players` less the bots that had no seat. Null unless the verdict is `capacity`.
     capacity: Option<u32>,
     capacity_per_node: Option<u32>,
     nodes: usize,
@@ -73,7 +76,9 @@ impl Report {
             (_, None | Some(Resource::Generator)) => Verdict::AtLeast,
             (_, Some(_)) => Verdict::Capacity,
         };
-        let capacity = (verdict == Verdict::Capacity && failed != Some(players)).then_some(players);
+        let figures = trials.last().map(|trial| trial.figures.clone()).unwrap_or_default();
+        let carried = players.saturating_sub(figures.seats.unseated());
+        let capacity = (verdict == Verdict::Capacity && failed != Some(players)).then_some(carried);
         Self {
             module: module.into(),
             verdict,
@@ -84,7 +89,7 @@ impl Report {
             ran_out,
             ran_out_at: shortage.and(failed),
             why: shortage.map(|shortage| shortage.why.clone()),
-            figures: trials.last().map(|trial| trial.figures.clone()).unwrap_or_default(),
+            figures,
             trials,
         }
     }
@@ -97,7 +102,8 @@ impl Report {
     }
 
     fn headline(&self) -> String {
-        let (players, nodes) = (self.players, self.nodes);
+        let unseated = if self.holds() { self.figures.seats.unseated() } else { 0 };
+        let (players, nodes) = (self.players.saturating_sub(unseated), self.nodes);
         let (on, each) = match nodes {
             1 => ("one node".to_owned(), String::new()),
             _ => (
@@ -113,7 +119,16 @@ impl Report {
             Verdict::Fails => format!("does not hold {players} players{each}"),
             Verdict::Unknown => "no verdict".to_owned(),
         };
-        format!("{} on {on}: {verdict}", self.module)
+        let mut headline = format!("{} on {on}: {verdict}", self.module);
+        if unseated > 0 {
+            headline += &format!("; {unseated} more had no seat");
+        }
+        if self.holds() && self.figures.seats.wanted == 0.0 {
+            headline += "; no bot asked for a seat";
+        } else if self.holds() && self.figures.unchecked.is_some() {
+            headline += "; inputs were not checked";
+        }
+        headline
     }
 
     fn notes(&self) -> Vec<String> {
@@ -129,8 +144,11 @@ impl Report {
                 "only {read} of {all} nodes were watched: repeat --ops for each"
             ));
         }
-        if figures.seated == 0 {
-            notes.push("no bot had a seat in a match".into());
+        if let Some(why) = &figures.unchecked {
+            notes.push(format!("whether the matches played all inputs was not checked: {why}"));
+        }
+        if figures.is_unsynced {
+            notes.push(UNSYNCED.into());
         }
         match figures.nodes.iter().map(|node| node.calls_failed).sum() {
             0_u64 => {}
@@ -152,11 +170,25 @@ impl Display for Report {
             line("ran out", format!("{}, with {players} players: {why}", what.name()))?;
         }
         let matches: u64 = figures.nodes.iter().map(|node| node.matches).sum();
-        let (online, seated, answers) = (figures.online, figures.seated, p99("answers", figures.answer_p99_ms));
+        let (online, seated, answers) = (
+            figures.online,
+            figures.seats.taken,
+            p99("answers", figures.answer_p99_ms),
+        );
         line(
             "players",
-            format!("{online:.0} online, {seated} seated, {matches} matches{answers}"),
+            format!("{online:.0} online, {seated:.0} seated, {matches} matches{answers}"),
         )?;
+        let total = |outcome| figures.requests.total(outcome);
+        let (count, failed) = (total(|all| all.count), total(|all| all.failed));
+        let (slow, unanswered) = (total(|all| all.slow), total(|all| all.unanswered));
+        line(
+            "requests",
+            format!("{count}, inputs included: {failed} failed, {slow} slow, {unanswered} unanswered"),
+        )?;
+        for trouble in &figures.trouble {
+            line("trouble", trouble.to_string())?;
+        }
         if let Some(cpu_us) = figures.cpu_us_per_player {
             let (down, up) = (figures.bytes_down_per_player, figures.bytes_up_per_player);
             let cost =
@@ -210,9 +242,10 @@ fn p99(what: &str, ms: Option<f64>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::game::seats::Seats;
     use crate::game::verdict::Shortage;
 
-    /// The report of a search on two nodes that has confirmed 900 players, after trials of 1,000 in which these ran out.
+    /// The report of a search on two nodes that has confirmed 900 bots, after trials of 1,000 in which these ran out.
     fn after(ran_out: &[Resource]) -> Report {
         let trial = |players, ran_out: Option<Resource>| Trial {
             players,
@@ -222,7 +255,15 @@ mod tests {
                 why: String::new(),
                 is_hard: false,
             }),
-            figures: Figures::default(),
+            figures: Figures {
+                seats: Seats {
+                    online: 900.0,
+                    wanted: 900.0,
+                    taken: 880.0,
+                    overdue: 0.0,
+                },
+                ..Figures::default()
+            },
         };
         let failed = ran_out.iter().map(|ran_out| trial(1_000, Some(*ran_out)));
         let trials = [trial(2_000, Some(Resource::Generator))].into_iter().chain(failed);
@@ -234,11 +275,11 @@ mod tests {
     fn a_number_is_a_capacity_only_if_the_nodes_ran_out_and_the_generator_did_not() {
         use Resource::{Generator, Ticks};
         let found = after(&[Ticks, Ticks]);
-        assert_eq!((found.capacity, found.capacity_per_node), (Some(900), Some(450)));
+        assert_eq!((found.capacity, found.capacity_per_node), (Some(880), Some(440)));
         assert!(
             found
                 .to_string()
-                .starts_with("game on 2 nodes: the capacity is 900 players, 450 a node\n")
+                .starts_with("game on 2 nodes: the capacity is 880 players, 440 a node; 20 more had no seat\n")
         );
         for ran_out in [
             &[Generator, Generator][..],
@@ -248,7 +289,7 @@ mod tests {
         ] {
             let report = after(ran_out);
             assert_eq!((report.verdict, report.capacity), (Verdict::AtLeast, None));
-            assert!(report.holds() && report.to_string().contains("at least 900 players"));
+            assert!(report.holds() && report.to_string().contains("at least 880 players"));
         }
     }
 }

@@ -12,6 +12,8 @@ use super::machine::{Machine, family_cpu_s};
 use super::ramp::{Arrivals, EMPTYING_MAX, Occupancy, Progress, Ramp, has_leftovers};
 use super::samples::Samples;
 use super::search::Outcome;
+use super::seats::{Seats, arriving};
+use super::trouble::{self, TroubleReading};
 use super::verdict::{Resource, Shortage, cpu_share, fullness, judge, percent};
 
 /// How often the bots are asked. The nodes are asked only a few times in a trial, since that costs them time.
@@ -49,6 +51,10 @@ impl Trial {
             None => Outcome::Held {
                 fullness: fullness(&self.figures),
             },
+            // Inputs that do not fit would not fit with fewer players either.
+            Some(shortage) if shortage.is_hard && shortage.ran_out == Resource::Inputs => {
+                Outcome::Refused { admitted: 0 }
+            }
             Some(shortage) if shortage.is_hard => Outcome::Refused {
                 admitted: self.figures.online as u32,
             },
@@ -109,6 +115,7 @@ impl<'p> Trials<'p> {
 
     fn measure(&mut self, players: u32, measure: Duration) -> anyhow::Result<Figures> {
         let before_ramp = self.read()?;
+        let first_trouble = (self.plan.trouble)();
         let occupancy = self.occupancy(&before_ramp);
         if occupancy.players >= self.peak.players {
             self.peak = occupancy;
@@ -117,14 +124,30 @@ impl<'p> Trials<'p> {
         if self.ramp()? == Progress::Stalled {
             // What has kept the others out lies in this time.
             let after = self.read()?;
-            return self.compare(&before_ramp, &after, online(&after.bots).into());
+            return self.compare(&before_ramp, &after, Seats::of(&after.bots), [&first_trouble; 2]);
         }
+        self.await_seats()?;
         self.await_emptying(&before_ramp)?;
         self.watch(self.plan.warmup)?;
+        let trouble_before = (self.plan.trouble)();
         let before = self.read()?;
-        let online = self.watch(measure)?;
-        let after = self.read()?;
-        self.compare(&before, &after, online)
+        let seats = self.watch(measure)?;
+        let after = self.close()?;
+        self.compare(&before, &after, seats, [&first_trouble, &trouble_before])
+    }
+
+    /// Ends the measurement, and waits for the answers to what was sent in it.
+    fn close(&mut self) -> anyhow::Result<Reading> {
+        let mut bots = self.crowd.close(self.players)?;
+        let mut reading = self.read_with(bots.clone())?;
+        while bots.iter().any(|tally| tally.awaited > 0) {
+            std::thread::sleep(ASK_EVERY);
+            bots = self.crowd.close(self.players)?;
+        }
+        for (tally, later) in reading.bots.iter_mut().zip(bots) {
+            tally.take_answers(later);
+        }
+        Ok(reading)
     }
 
     fn ramp(&mut self) -> anyhow::Result<Progress> {
@@ -156,6 +179,19 @@ impl<'p> Trials<'p> {
         }
     }
 
+    /// Waits until each new bot has had a seat, or has waited for as long as it may.
+    fn await_seats(&mut self) -> anyhow::Result<()> {
+        let mut said = Instant::now();
+        while let waiting @ 1.. = arriving(&self.crowd.order(self.players)?) {
+            if said.elapsed() >= SAY_EVERY {
+                eprintln!("        {waiting:>6} of {} bots wait for a seat", self.players);
+                said = Instant::now();
+            }
+            std::thread::sleep(ASK_EVERY);
+        }
+        Ok(())
+    }
+
     /// A match that its players have left keeps its memory for a while, and goes on ticking.
     fn await_emptying(&mut self, before: &Reading) -> anyhow::Result<()> {
         let began = Instant::now();
@@ -175,21 +211,24 @@ impl<'p> Trials<'p> {
         Ok(())
     }
 
-    /// Lets the bots play, and returns how many were online on average.
-    fn watch(&mut self, time: Duration) -> anyhow::Result<f64> {
-        let (began, mut total, mut asked) = (Instant::now(), 0.0, 0.0);
+    /// Lets the bots play, and returns how many were online and seated on average.
+    fn watch(&mut self, time: Duration) -> anyhow::Result<Seats> {
+        let (began, mut moments) = (Instant::now(), Vec::new());
         loop {
             std::thread::sleep(ASK_EVERY.min(time.saturating_sub(began.elapsed())));
-            total += f64::from(online(&self.crowd.order(self.players)?));
-            asked += 1.0;
+            moments.push(Seats::of(&self.crowd.order(self.players)?));
             if began.elapsed() >= time {
-                return Ok(total / asked);
+                return Ok(Seats::average(&moments));
             }
         }
     }
 
     fn read(&mut self) -> anyhow::Result<Reading> {
         let bots = self.crowd.order(self.players)?;
+        self.read_with(bots)
+    }
+
+    fn read_with(&self, bots: Vec<Tally>) -> anyhow::Result<Reading> {
         let (at_s, machine) = (self.began.elapsed().as_secs_f64(), Machine::read());
         let scrape = |node: &super::Watched| {
             let text = (node.scrape)().with_context(|| format!("{} with {} bots", node.name, self.players))?;
@@ -204,17 +243,31 @@ impl<'p> Trials<'p> {
         })
     }
 
-    fn compare(&self, before: &Reading, after: &Reading, online: f64) -> anyhow::Result<Figures> {
+    /// `earlier` is the trouble before the ramp, and before the measurement.
+    fn compare(
+        &self,
+        before: &Reading,
+        after: &Reading,
+        seats: Seats,
+        earlier: [&TroubleReading; 2],
+    ) -> anyhow::Result<Figures> {
         for ((name, then), (_, now)) in before.nodes.iter().zip(&after.nodes) {
             let is_same = now.sum("cpu_seconds_total") >= then.sum("cpu_seconds_total");
             ensure!(is_same, "{name} has started again with {} bots", self.players);
         }
         let sees_all = self.plan.watched.len() >= self.plan.nodes;
         ensure!(
-            !sees_all || self::online(&after.bots) == 0 || sum(after, |samples| samples.sum("sessions")) > 0.0,
+            !sees_all || online(&after.bots) == 0 || sum(after, |samples| samples.sum("sessions")) > 0.0,
             "the bots are online, and the nodes of --ops have no session: --url leads to another cluster"
         );
-        Ok(Figures::between(before, after, online))
+        let played = after.bots.iter().flat_map(|tally| &tally.modules);
+        let modules: Vec<_> = played.chain([&self.plan.module]).collect();
+        let (trouble, unchecked) = trouble::of_trial([earlier[0], earlier[1], &(self.plan.trouble)()], &modules);
+        Ok(Figures {
+            trouble,
+            unchecked,
+            ..Figures::between(before, after, seats)
+        })
     }
 
     fn occupancy(&self, reading: &Reading) -> Occupancy {

@@ -14,6 +14,7 @@ use serde::Serialize;
 
 use super::crowd::{Errors, printable};
 use super::figures::{Figures, NodeFigures};
+use super::trouble::Trouble;
 
 /// A node is full at this share of its processors. Above it, it pauses between reads all the time, and has no reserve.
 const CPU_FULL: f64 = 0.9;
@@ -29,6 +30,12 @@ const MACHINE_MEMORY_FULL: f64 = 0.95;
 /// The share of the players who may be offline or have a request fail, and that of the ticks that may be left out.
 const FAILED_MAX: f64 = 0.01;
 const SKIPPED_MAX: f64 = 0.02;
+
+/// The share of the requests of each kind that may fail, and that may be slow: `--slow` bounds the 99th percentile.
+const MISSED_MAX: f64 = 0.01;
+
+/// The share of their time for which bots must have the seats that they ask for. Below it, the trial has measured the lobby.
+const SEATED_MIN: f64 = 0.25;
 
 /// Refusals that come of a limit in the configuration or the manifest, with its name.
 const LIMITS: [(&str, &str); 4] = [
@@ -48,6 +55,8 @@ pub struct Bounds {
     pub late: Duration,
     /// Answers to bots, and operations of the database.
     pub slow: Duration,
+    /// A bot's wait for a seat.
+    pub wait: Duration,
 }
 
 /// What has run out.
@@ -60,6 +69,8 @@ pub(super) enum Resource {
     Database,
     Limit,
     OpenFiles,
+    Seats,
+    Inputs,
     Answers,
     Failures,
     Generator,
@@ -70,7 +81,7 @@ pub(super) struct Shortage {
     pub(super) ran_out: Resource,
     /// The evidence, and what to do.
     pub(super) why: String,
-    /// Whether players were turned away at a number that another trial would meet again.
+    /// Whether players or their inputs were turned away for a reason that another trial would meet again.
     #[serde(skip)]
     pub(super) is_hard: bool,
 }
@@ -84,6 +95,8 @@ impl Resource {
             Self::Database => "the database",
             Self::Limit => "a configured limit",
             Self::OpenFiles => "a node's open files",
+            Self::Seats => "seats",
+            Self::Inputs => "the tolerance for dropped inputs",
             Self::Answers => "time for answers",
             Self::Failures => "the tolerance for failures",
             Self::Generator => "the load generator",
@@ -107,7 +120,8 @@ pub(super) fn judge(players: u32, figures: &Figures, bounds: Bounds) -> Option<S
         is_hard: are_missing,
         ..shortage
     });
-    turned_away
+    misfits(figures)
+        .or(turned_away)
         .or_else(|| full_node(figures))
         .or_else(|| starved_generator(figures, bounds))
         .or_else(|| rate_limit(figures, tolerated))
@@ -115,7 +129,9 @@ pub(super) fn judge(players: u32, figures: &Figures, bounds: Bounds) -> Option<S
             let symptom = slow_database(figures, bounds)
                 .or_else(|| late_ticks(figures, bounds))
                 .or_else(|| slow_answers(figures, bounds))
-                .or_else(|| failures(players, figures, tolerated, are_missing))?;
+                .or_else(|| failures(players, figures, tolerated, are_missing))
+                .or_else(|| dropped_inputs(figures, tolerated))
+                .or_else(|| no_seats(figures, bounds, tolerated))?;
             Some(on_full_machine(figures, &symptom).unwrap_or(symptom))
         })
 }
@@ -247,8 +263,56 @@ fn late_ticks(figures: &Figures, bounds: Bounds) -> Option<Shortage> {
 }
 
 fn slow_answers(figures: &Figures, bounds: Bounds) -> Option<Shortage> {
-    let ms = figures.answer_p99_ms.filter(|ms| *ms > millis(bounds.slow))?;
-    Some(Resource::Answers.because(format!("inputs and pings took {ms:.0} ms at the 99th percentile")))
+    let unanswered = figures.requests.above(0.0, |all| all.unanswered);
+    let slow = figures.requests.above(MISSED_MAX, |all| all.slow);
+    let why = unanswered
+        .map(|kinds| format!("{kinds} got no answer"))
+        .or_else(|| Some(format!("{} took longer than {:?} (--slow)", slow?, bounds.slow)))?;
+    Some(Resource::Answers.because(why))
+}
+
+/// One misfit is enough, also before the measurement: the bot does not play the game that its author means.
+fn misfits(figures: &Figures) -> Option<Shortage> {
+    let misfit = figures.trouble.iter().find(|trouble| trouble.kind == "input_misfit")?;
+    Some(Shortage {
+        ran_out: Resource::Inputs,
+        why: format!("the bot sends inputs that the match does not take: {misfit}"),
+        is_hard: true,
+    })
+}
+
+fn dropped_inputs(figures: &Figures, tolerated: f64) -> Option<Shortage> {
+    let dropped = worst_trouble(figures, &["input_dropped"], tolerated)?;
+    Some(Resource::Inputs.because(dropped.to_string()))
+}
+
+/// The most frequent trouble of these kinds, if the measurement had more of them than is tolerated.
+fn worst_trouble<'f>(figures: &'f Figures, kinds: &[&str], tolerated: f64) -> Option<&'f Trouble> {
+    let all = figures
+        .trouble
+        .iter()
+        .filter(|trouble| kinds.contains(&trouble.kind.as_str()));
+    let count: u64 = all.clone().map(|trouble| trouble.measured).sum();
+    all.max_by_key(|trouble| trouble.measured)
+        .filter(|_| count as f64 > tolerated)
+}
+
+fn no_seats(figures: &Figures, bounds: Bounds, tolerated: f64) -> Option<Shortage> {
+    let seats = figures.seats;
+    let others = if seats.overdue > tolerated {
+        format!(
+            "others waited for over {:?} (--wait): check the queue's rules",
+            bounds.wait
+        )
+    } else if seats.taken < SEATED_MIN * seats.wanted {
+        "the others were between matches".to_owned()
+    } else {
+        return None;
+    };
+    Some(Resource::Seats.because(format!(
+        "{:.0} of {:.0} bots had a seat, and {others}",
+        seats.taken, seats.wanted
+    )))
 }
 
 fn failures(players: u32, figures: &Figures, tolerated: f64, are_missing: bool) -> Option<Shortage> {
@@ -256,9 +320,13 @@ fn failures(players: u32, figures: &Figures, tolerated: f64, are_missing: bool) 
     if are_missing {
         what.push(format!("{:.1} of {players} bots were online", figures.online));
     }
-    if count(&figures.failures) > tolerated {
+    if let Some(kinds) = figures.requests.above(MISSED_MAX, |all| all.failed) {
+        what.push(format!("{kinds} failed: {}", listed(&figures.failures)));
+    } else if count(&figures.failures) > tolerated {
         what.push(format!("requests failed: {}", listed(&figures.failures)));
     }
+    // A call that fails is undone with its input, and a predicted input has no answer that could say so.
+    what.extend(worst_trouble(figures, &["exception", "budget"], tolerated).map(Trouble::to_string));
     match figures.nodes.iter().map(|node| node.matches_failed).sum() {
         0_u64 => {}
         failed => what.push(format!("{failed} matches failed or were lost (`rookery records`)")),
@@ -274,7 +342,7 @@ fn on_full_machine(figures: &Figures, symptom: &Shortage) -> Option<Shortage> {
     let why = format!(
         "all programs used {busy} of its processors, it alone {cpu:.2}. That may be why {what} ran out too: {why}"
     );
-    let is_timing = symptom.ran_out != Resource::Failures;
+    let is_timing = !matches!(symptom.ran_out, Resource::Failures | Resource::Seats);
     (is_timing && generator.machine_busy >= MACHINE_FULL).then(|| Resource::Generator.because(why))
 }
 

@@ -18,7 +18,8 @@ macro_rules! program {
 }
 
 const PROGRAM: &[(&str, &str)] = program!(
-    "account", "bot", "crowd", "faults", "files", "owners", "socket", "tally"
+    "account", "bot", "crowd", "faults", "files", "inputs", "owners", "requests", "seats", "settings", "socket",
+    "tally"
 );
 
 /// The file that Node.js is started with.

@@ -1,10 +1,12 @@
 use super::*;
 use crate::game::crowd::Counted;
+use crate::game::requests::Outcomes;
 
 const PLAYERS: u32 = 1_000;
 const BOUNDS: Bounds = Bounds {
     late: Duration::from_millis(50),
     slow: Duration::from_millis(250),
+    wait: Duration::from_secs(20),
 };
 
 type Change = fn(&mut Figures);
@@ -28,7 +30,6 @@ fn judged(changes: &[Change]) -> Option<Shortage> {
     };
     let mut figures = Figures {
         online: 995.0,
-        answer_p99_ms: Some(200.0),
         failures: errors("unavailable", 5),
         nodes: vec![node("a"), node("b")],
         ..Figures::default()
@@ -42,13 +43,32 @@ fn errors(code: &str, count: u64) -> Errors {
     Errors::from([(code.into(), Counted { count, message })])
 }
 
+/// Adds 100 calls among a million inputs that were all served.
+fn calls(figures: &mut Figures) -> &mut Outcomes {
+    let served = |count| Outcomes {
+        count,
+        ..Outcomes::default()
+    };
+    figures.requests.0.insert("match.send".into(), served(1_000_000));
+    figures.requests.0.entry("buy".into()).or_insert(served(100))
+}
+
+fn trouble(figures: &mut Figures, kind: &str, measured: u64) {
+    figures.trouble.push(Trouble {
+        kind: kind.into(),
+        count: 50,
+        measured,
+        ..Trouble::default()
+    });
+}
+
 const MISSING: Change = |figures| figures.online = 900.0;
 const REFUSED: Change = |figures| figures.nodes[1].connections_refused = 3;
 const FEW_FILES: Change = |figures| figures.nodes[1].connections_max = 768;
 const FULL_OF_MATCHES: Change = |figures| figures.nodes[1].matches_max = 20;
 const BUSY_NODE: Change = |figures| figures.nodes[1].cpu = 3.7;
 const LATE: Change = |figures| figures.nodes[1].tick_late_p99_ms = Some(60.0);
-const SLOW_ANSWERS: Change = |figures| figures.answer_p99_ms = Some(300.0);
+const SLOW_ANSWERS: Change = |figures| calls(figures).slow = 2;
 const SLOW_DATABASE: Change = |figures| figures.database.p99_ms = Some(300.0);
 const LAGGING: Change = |figures| figures.generator.lag_p99_ms = 60.0;
 const FULL_MACHINE: Change = |figures| figures.generator.machine_busy = 0.95;
@@ -84,7 +104,7 @@ fn each_shortage_is_named_with_its_node_and_its_setting() {
     check(&[|all| all.failures = errors("match.full", 11)], Limit, "maxPlayers");
     let too_fast: Change = |all| all.nodes[1].rate_limited = [("inputs".into(), 50.0)].into();
     check(&[too_fast], Limit, "limits.inputs");
-    check(&[SLOW_ANSWERS], Answers, "300 ms");
+    check(&[SLOW_ANSWERS], Answers, "2 of 100 × buy took longer than 250ms");
     check(&[MISSING], Failures, "900.0 of 1000");
     check(&[|all| all.failures = errors("timeout", 11)], Failures, "11 × timeout");
     check(&[|all| all.nodes[1].matches_failed = 1], Failures, "1 matches");
@@ -110,4 +130,30 @@ fn only_players_who_were_turned_away_show_a_hard_limit() {
     let is_hard = |changes: &[Change]| judged(changes).unwrap().is_hard;
     assert!(is_hard(&[MISSING, REFUSED]));
     assert!(!is_hard(&[MISSING]) && !is_hard(&[MISSING, BUSY_NODE]));
+}
+
+#[test]
+fn bots_need_seats_played_inputs_and_answers_of_each_kind() {
+    use Resource::*;
+    check(&[|all| calls(all).unanswered = 1], Answers, "1 of 100 × buy got no");
+    check(&[|all| calls(all).failed = 2], Failures, "2 of 100 × buy failed");
+    check(
+        &[|all| trouble(all, "input_misfit", 0), LAGGING],
+        Inputs,
+        "input_misfit",
+    );
+    check(&[|all| trouble(all, "input_dropped", 11)], Inputs, "input_dropped");
+    check(&[|all| trouble(all, "exception", 11)], Failures, "exception");
+    check(&[|all| trouble(all, "budget", 11)], Failures, "budget");
+    check(&[|all| all.seats.overdue = 11.0, FULL_MACHINE], Seats, "--wait");
+    let asking: Change = |all| all.seats.wanted = 995.0;
+    check(&[asking, |all| all.seats.taken = 150.0], Seats, "150 of 995");
+    let tolerated: [Change; 5] = [
+        asking,
+        |all| all.seats.taken = 700.0,
+        |all| calls(all).slow = 1,
+        |all| trouble(all, "input_dropped", 0),
+        |all| trouble(all, "log_dropped", 50),
+    ];
+    assert_eq!(judged(&tolerated), None);
 }
