@@ -5,9 +5,10 @@ use std::ops::Range;
 use std::process::{Command, Stdio};
 
 use rookery_features::scaled;
+use rookery_runtime::matches::event::TrapKind;
 use serde_json::json;
 
-use super::{answer, class, interpreted, module, programs};
+use super::{answer, class, interpreted, module, programs, started};
 
 const PRELUDE: &str = include_str!("prelude.js");
 
@@ -77,14 +78,16 @@ fn play(texts: &[String]) -> Vec<Played> {
     let script = format!("{PRELUDE}{SHARED}const programs = [{}]; {game}", texts.join(","));
     let modules = [interpreted(&script), module(&script)];
     let played = texts.iter().enumerate().filter_map(|(index, text)| {
-        let said = |module| {
-            let answer = answer(module, &index.to_string());
-            serde_json::from_str::<String>(&answer).map_err(|_| answer)
-        };
-        let cut_off = |why: &String| println!("cut off: {why}\n{text}");
+        let mut stage = started(&modules[0], 1);
+        let first = stage.run(&index.to_string());
+        if stage.last.failure.is_some_and(|failure| failure.kind != TrapKind::Trap) {
+            println!("cut off: {first}\n{text}");
+            return None;
+        }
+        let second = answer(&modules[1], &index.to_string());
         Some(Played {
-            interpreted: said(&modules[0]).inspect_err(cut_off).ok()?,
-            compiled: said(&modules[1]).unwrap_or_else(|why| why),
+            interpreted: serde_json::from_str(&first).unwrap_or(first),
+            compiled: serde_json::from_str(&second).unwrap_or(second),
             text: text.clone(),
         })
     });
