@@ -78,7 +78,7 @@ export class Memory {
     const fits = !error && this.#resize(initial, SPARE_PAGES);
     engine.wasm.detach(headroom);
     if (!fits) {
-      const limit = error ?? "the script has used up the 32 MiB of its top level";
+      const limit = error ?? "the script has used up the memory of its top level";
       throw new RangeError(refusal(`begins with ${Math.ceil(initial / 16)} MiB of memory, and ${limit}`));
     }
   }

@@ -2,6 +2,7 @@
 
 mod depth;
 mod packages;
+mod resolving;
 mod warnings;
 mod wasm;
 

@@ -164,6 +164,8 @@ pub(crate) struct Taken {
     fetched: BTreeMap<PathBuf, String>,
     bytes: u64,
     data_bytes: u64,
+    /// Whether any file uses `fetch`. Otherwise the files that are named are for the page, and would only take a match's memory.
+    fetches: bool,
 }
 
 impl Taken {
@@ -174,6 +176,9 @@ impl Taken {
             .filter_map(|module| module.source.as_ref()?.data.as_ref());
         let mut taken = Self {
             data_bytes: imported.map(|data| data.len() as u64).sum(),
+            fetches: modules
+                .iter()
+                .any(|module| module.source.is_some() && module.code.contains("fetch")),
             ..Self::default()
         };
         for module in modules.iter_mut().filter(|module| module.source.is_some()) {
@@ -241,6 +246,11 @@ impl Taken {
             if self.bytes > BYTES_MAX {
                 return Err(too_much(&file, BYTES_MAX));
             }
+        } else if !self.fetches {
+            return Ok(self.add_as(
+                REFUSED,
+                format!("{file} was left out, since no file calls `fetch` by its name").into(),
+            ));
         } else if self.data_bytes + len > data::BYTES_MAX {
             return Ok(self.add_as(REFUSED, data::too_much(&file, data::BYTES_MAX).into()));
         } else {

@@ -1,5 +1,6 @@
 //! Scripts with a backend, as components. typescript/test/backend has the cases of the SDK, on the mock.
 
+mod data;
 mod like_node;
 
 use rookery_runtime::wasm::function::{Run, Turn};
