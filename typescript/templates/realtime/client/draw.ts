@@ -7,11 +7,13 @@ const BODY = new Path2D("M-15,-9H8L17,-4V4L8,9H-15Z");
 
 /** What the page keeps for one car. With a library such as PixiJS it would be an object on the stage. */
 export class Sprite {
-  constructor(
-    readonly car: Readonly<Car>,
-    readonly colour: string,
-    readonly name: string,
-  ) {}
+  readonly car: Readonly<Car>;
+  readonly colour: string;
+  readonly name: string;
+
+  constructor(car: Readonly<Car>, colour: string, name: string) {
+    [this.car, this.colour, this.name] = [car, colour, name];
+  }
 
   draw(): void {
     pen.save();
