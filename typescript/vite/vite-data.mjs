@@ -49,6 +49,9 @@ export function dataFiles() {
      * @param {string} importer
      */
     async transform(code, importer) {
+      const data = imported.get(importer);
+      // Vite 5 forgets the file that the first `load` has named.
+      if (data) return this.addWatchFile(data.file);
       if (importer.endsWith("?raw")) return asInMatch(importer.slice(0, -"?raw".length));
       if (!ATTRIBUTE.test(code)) return null;
       for (const { source, start, end } of importsIn(this.parse(code))) {
