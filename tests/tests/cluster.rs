@@ -62,6 +62,7 @@ mod cluster {
     mod torn;
     mod traces;
     mod transfer;
+    mod trouble;
     mod upgrading;
     mod views;
     mod village;

@@ -1,6 +1,7 @@
 // Holds the calls of a match in a test against a node's default budgets (docs/reference/matches.md), and warns of what a node would have done.
 
-import { engine, type Host, LEVELS } from "./host.ts";
+import { engine, type Host } from "./host.ts";
+import type { MockLedger } from "./mock-trouble.ts";
 import type { Runner } from "./runner.ts";
 import { unswallowed } from "./wasm-errors.ts";
 
@@ -15,10 +16,11 @@ export class Budgets {
   /** The mock's host, which counts what it is asked. */
   readonly host: Host;
   #used = { calls: 0, bytes: 0, lines: 0, hostMs: 0 };
-  /** Each warning comes once for a match. */
-  readonly #said = new Set<string>();
 
-  constructor(host: Host) {
+  constructor(
+    host: Host,
+    private readonly ledger: MockLedger,
+  ) {
     this.host = intercepted(host, (name, call, values) => {
       const [used, beganMs] = [this.#used, cpuMs()];
       // The engine asks a node for the time once in a call.
@@ -51,24 +53,28 @@ export class Budgets {
   #judge(name: string, tookMs: number, manifest: Runner["manifest"]): void {
     const callMs = Math.min(manifest.cpuMs || CPU_MS, CPU_MS_MAX);
     const stateMs = Math.min(manifest.stateCpuMs || Math.max(STATE_CPU_MS, callMs), CPU_MS_MAX);
-    const budgets: [used: number, most: number, what: string][] = [
-      [tookMs, ["start", "save", "load"].includes(name) ? stateMs : callMs, "ms of CPU time"],
-      [this.#used.calls, HOST_CALLS, "calls of the host"],
-      [this.#used.bytes, BYTES, "bytes to the host"],
-      [this.#used.lines, LOG_LINES, "log lines"],
+    const budgets: [kind: string, used: number, most: number, what: string][] = [
+      ["time", tookMs, ["start", "save", "load"].includes(name) ? stateMs : callMs, "ms of CPU time"],
+      ["host_calls", this.#used.calls, HOST_CALLS, "calls of the host"],
+      ["bytes", this.#used.bytes, BYTES, "bytes to the host"],
+      ["log_lines", this.#used.lines, LOG_LINES, "log lines"],
     ];
-    for (const [used, most, what] of budgets) {
-      if (used > most) this.#warn(`${name} ${what}`, `\`${name}\` used ${Math.ceil(used)} ${what}: a node would have cut it at ${most}`);
+    for (const [kind, used, most, what] of budgets) {
+      if (used > most)
+        this.ledger.count(
+          "budget",
+          `${name} (${kind})`,
+          `\`${name}\` used ${Math.ceil(used)} ${what}: a node would have cut it at ${most}`,
+        );
     }
     if (name === "tick" && tookMs * manifest.tickHz > 1_000) {
       const took = `\`tick\` took ${Math.ceil(tookMs)} ms of CPU time`;
-      this.#warn("pace", `${took}: if that is usual, a node ticks less often than ${manifest.tickHz} times a second`);
+      this.ledger.count(
+        "slow_ticks",
+        undefined,
+        `${took}: if that is usual, a node ticks less often than ${manifest.tickHz} times a second`,
+      );
     }
-  }
-
-  #warn(kind: string, text: string): void {
-    if (!this.#said.has(kind)) engine.host.log(LEVELS.warn, `warning: ${text}`);
-    this.#said.add(kind);
   }
 }
 

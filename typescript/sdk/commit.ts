@@ -5,6 +5,7 @@ import type { Answer } from "./awaited.ts";
 import { type Host, LEVELS } from "./host.ts";
 import { RELATION_KIND, type Requests, resultOf } from "./requests.ts";
 import type { Commit, Committed, MatchCommit } from "./rookery.d.ts";
+import { report } from "./trouble.ts";
 
 const OPERATIONS_MAX = 1_000;
 
@@ -136,7 +137,8 @@ export class KeyedCommit extends Operations implements MatchCommit {
     };
     const read = (answer: Answer): Committed => {
       // The node logs what the backend refuses. This one has not come that far.
-      if (typeof answer === "string" && !this.#isAwaited) host.log(LEVELS.error, `${this.#name} was not made: ${answer}`);
+      if (typeof answer === "string" && !this.#isAwaited)
+        report(host, "request_failed", "commit", `${this.#name} was not made: ${answer}`, LEVELS.error);
       return resultOf(this.#name, answer);
     };
     awaited.hold();

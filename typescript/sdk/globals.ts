@@ -6,11 +6,13 @@ import { TextDecoder, TextEncoder } from "./encoding.ts";
 import { engine, type Host, LEVELS } from "./host.ts";
 import { inspect } from "./inspect.ts";
 import { installLocale } from "./locale.ts";
+import { losses } from "./losses.ts";
 import { Refusal } from "./refusal.ts";
 import { Rounding } from "./rounding.ts";
 import { taped } from "./tape.ts";
 import { delayOf, type Timeouts } from "./timeouts.ts";
 import { usedEarly } from "./top-level.ts";
+import { report } from "./trouble.ts";
 
 export type Timers = Pick<Timeouts, "set" | "clear">;
 
@@ -109,6 +111,7 @@ for (const [name, call] of Object.entries(engine.host)) {
 const { publish } = engine.host;
 engine.host.publish = (seat, key, data) => publish(seat, whole(key), data);
 
+losses.warn = (field, line) => (current ? report(current.host, "value_lost", field, line) : log(LEVELS.warn, line));
 installLocale((line) => log(LEVELS.warn, line));
 
 const roundingAtTheTop = new Rounding(engine.host);

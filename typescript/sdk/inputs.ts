@@ -2,8 +2,9 @@
 // schema, and looks at the length of a collection before its items. Numbers are not rounded, so a page predicts with what the match gets.
 
 import { fitOf, lengthOf, listed, rangeOf } from "./fitting.ts";
-import { type Host, LEVELS } from "./host.ts";
+import type { Host } from "./host.ts";
 import type { Parts, Row, Type } from "./schema.ts";
+import { report, UNLOGGED } from "./trouble.ts";
 
 /** The limits of a field without `max()`. */
 const TEXT_MAX = 4_096;
@@ -68,9 +69,21 @@ export class Inputs {
 
   #tell(seat: number): void {
     this.#told ??= new Set();
-    if (this.#told.has(this.#place)) return;
+    const example = `an input of seat ${seat} is dropped: ${this.reason}`;
+    if (this.#told.has(this.#place)) report(this.host, "input_misfit", this.#place, example, UNLOGGED);
+    else report(this.host, "input_misfit", this.#place, `${example}. This is logged once for each field`);
     this.#told.add(this.#place);
-    this.host.log(LEVELS.warn, `an input of seat ${seat} is dropped: ${this.reason}. This is logged once for each field`.toWellFormed());
+  }
+
+  /** Reports a field that the schema lacks, and returns whether there is one. */
+  #tellUnknown(place: string, value: Row, known: string[]): boolean {
+    for (const name in value) {
+      if (known.includes(name)) continue;
+      const example = `${place} has the field ${shown(name)}, which \`static inputs\` lacks, so \`message\` does not get it`;
+      report(this.host, "value_lost", place, example, UNLOGGED);
+      return true;
+    }
+    return false;
   }
 
   #misfit(place: string, value: unknown, wanted: string): typeof MISFIT {
@@ -103,17 +116,23 @@ export class Inputs {
   }
 
   #taggedOf(variants: [string, Type][], place: string): Check {
-    const checks = new Map(variants.map(([tag, { parts }]) => [tag, this.#structOf(parts.fields ?? [], `${place}(${tag})`, tag)]));
-    const [tagPlace, wanted] = [`${place}.type`, `one of ${listed([...checks.keys()])}`];
+    const checks = new Map<unknown, Check>();
+    for (const [key, { parts }] of variants) {
+      for (const tag of tagsOf(key)) checks.set(tag, this.#structOf(parts.fields ?? [], `${place}(${key})`, tag));
+    }
+    const [tagPlace, wanted] = [`${place}.type`, `one of ${listed(variants.map(([key]) => key))}`];
     return (value) => {
       if (!isObject(value)) return this.#misfit(place, value, "an object with a type");
-      const check = checks.get(value.type as string);
+      const check = checks.get(value.type);
       return check ? check(value) : this.#misfit(tagPlace, value.type, wanted);
     };
   }
 
-  #structOf(fields: [string, Type][], place: string, tag?: string): Check {
+  #structOf(fields: [string, Type][], place: string, tag?: string | number): Check {
     const [names, checks] = [fields.map(([name]) => name), fields.map(([name, type]) => this.#checkOf(type, `${place}.${name}`))];
+    const known = tag === undefined ? names : ["type", ...names];
+    // A client may send the field with each input.
+    let isUnknownTold = false;
     return (value) => {
       if (tag === undefined && !isObject(value)) return this.#misfit(place, value, "an object");
       const copy: Row = tag === undefined ? {} : { type: tag };
@@ -125,6 +144,7 @@ export class Inputs {
         if (checked === MISFIT) return MISFIT;
         if (checked !== undefined || isInherited) copy[names[at]] = checked;
       }
+      if (!isUnknownTold) isUnknownTold = this.#tellUnknown(place, value as Row, known);
       return copy;
     };
   }
@@ -177,8 +197,15 @@ function boundNear({ kind, min, max }: Parts, value: unknown): number | undefine
   return bound !== undefined && Math.abs(value - bound) <= ROUNDING * Math.max(1, Math.abs(bound)) ? bound : undefined;
 }
 
-function plainOf([tag, { parts }]: [string, Type]): PlainType {
-  const [sample, fields]: PlainType = [{ type: tag }, [["type", PLAIN_KINDS.enum, 0, 0, [tag]]]];
+/** The values of `type` that a key of `t.tagged` stands for. The key of a numeric enum's member cannot be told from a text of digits. */
+function tagsOf(key: string): (string | number)[] {
+  return String(Number(key)) === key && Number.isFinite(Number(key)) ? [Number(key), key] : [key];
+}
+
+function plainOf([key, { parts }]: [string, Type]): PlainType {
+  const [tag] = tagsOf(key);
+  const [sample, fields]: PlainType = [{ type: tag }, []];
+  fields.push(typeof tag === "number" ? ["type", PLAIN_KINDS.int, tag, tag, []] : ["type", PLAIN_KINDS.enum, 0, 0, [tag]]);
   for (const [name, field] of parts.fields ?? []) {
     sample[name] = 0;
     fields.push([name, PLAIN_KINDS[field.parts.kind], ...rangeOf(field.parts), [...(field.parts.values ?? [])]]);

@@ -35,6 +35,9 @@ let runs: Map<Loss, Record<When, Run>> | undefined;
 /** The field of the suspect. `isRead` is known once its step has run. No other field takes its place before `untilStep` is over. */
 let probe: { run: Run; holder: object; key: string; untilStep: number; isRead?: boolean } | undefined;
 
+/** A match replaces `warn`, to report trouble. */
+export const losses = { warn: (_field: string, line: string): void => console.warn(line) };
+
 /** For tests, in which one match follows another. */
 export function forgetLosses(): void {
   if (runs) [runs, probe, stepped.suspect] = [undefined, undefined, NONE];
@@ -69,7 +72,7 @@ export function lose(field: Loss, when: When, wanted: number, rounded: number, h
     when === "within"
       ? [`the step function's changes of ${field.name}`, "or round it in the step function"]
       : [`what is done to ${field.name} between steps`, "or change it in one place only"];
-  console.warn(`step keeps rounding away ${what}: ${wanted} became ${rounded}. Give the field a finer type, ${remedy}`);
+  losses.warn(field.name, `step keeps rounding away ${what}: ${wanted} became ${rounded}. Give the field a finer type, ${remedy}`);
 }
 
 function newRun(): Run {

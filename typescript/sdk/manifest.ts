@@ -64,7 +64,7 @@ export function manifestOf(logic: MatchClass): Required<Manifest> {
 function checkPace({ pace = false, tickHz = 0 }: Manifest): void {
   if (pace === false) return;
   const { hz = tickHz, except = [], ...rest } = pace === true ? {} : { ...pace };
-  const areNames = Array.isArray(except) && except.every((name) => typeof name === "string");
+  const areNames = Array.isArray(except) && except.every((name) => typeof name === "string" || Number.isInteger(name));
   if ((pace !== true && typeof pace !== "object") || Array.isArray(pace) || Object.keys(rest).length > 0 || !areNames) {
     throw new TypeError(`\`pace\` of the manifest must be true or like { hz: 60, except: ["chat"] }, not ${inspect(pace)}`);
   }
@@ -100,7 +100,7 @@ export function manifestRow(whole: Required<Manifest>): unknown[] {
   const staying = { ...(comeBack && { "come-back": true }), ...(emptyMs > 0 && { "empty-ms": Math.min(emptyMs, 2 ** 32 - 1) }) };
   const budgets = { ...(cpuMs > 0 && { "cpu-ms": cpuMs }), ...(stateCpuMs > 0 && { "state-cpu-ms": stateCpuMs }) };
   const { hz = manifest.tickHz, except = [] } = typeof pace === "object" ? { ...pace } : {};
-  const paced = pace !== false && { "paced-hz": hz, "paced-except": JSON.stringify(except) };
+  const paced = pace !== false && { "paced-hz": hz, "paced-except": JSON.stringify(except.map(String)) };
   const failing = failingPlayers !== "slow" && { "failing-players": failingPlayers };
   const extra = { ...own, ...staying, ...budgets, ...paced, ...failing, ...(accepts !== "any" && { accepts }) };
   const values = Object.entries(manifest).map(([key, value]) => CHOICES[key]?.indexOf(value) ?? value);

@@ -13,8 +13,8 @@ export class MockPace {
 
   /** Applies an input now, or keeps it for a tick. */
   offer({ pace }: Required<Manifest>, seat: Seat, input: unknown, apply: () => void): void {
-    const type = (input as { type?: string } | null)?.type;
-    const isStep = pace !== false && !(pace !== true && type !== undefined && pace.except?.includes(type));
+    const type = (input as { type?: unknown } | null)?.type;
+    const isStep = pace !== false && !(pace !== true && typeof type !== "object" && pace.except?.map(String).includes(String(type)));
     const waiting = this.#waiting.get(seat) ?? [];
     if (!isStep && waiting.length === 0) apply();
     else this.#waiting.set(seat, [...waiting, { isStep, apply }]);

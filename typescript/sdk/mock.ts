@@ -13,6 +13,7 @@ import { passGate } from "./mock-gate.ts";
 import { perform } from "./mock-outbox.ts";
 import { MockPace } from "./mock-pace.ts";
 import { scanned } from "./mock-store.ts";
+import type { Trouble } from "./mock-trouble.ts";
 import { type Asked, Recorder, type Request } from "./recorder.ts";
 import { Refusal } from "./refusal.ts";
 import { Replica } from "./replica.ts";
@@ -56,8 +57,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   /** The match's id: `mock`, and `mock-2` for the second one on a backend. */
   readonly id: string;
   readonly backend: MockBackend<Script>;
-  /** Why each input that did not fit `static inputs` was dropped. The log has only the first for each field. */
-  readonly misfits: string[] = [];
+  readonly #misfits: string[] = [];
   readonly #answersNumbered: boolean;
   readonly #kin: readonly string[];
   private readonly logic: MatchClass<M>;
@@ -102,7 +102,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     this.#node = new Recorder(this.#codec, manifest, BigInt(seed), unixMs);
     const rows: SetupRow[3] = invited.map((one) => [one.playerId, one.team, one.party, JSON.stringify(one.properties)]);
     this.#setup = [this.id, name, this.#payload(params), rows, []];
-    this.#budgets = new Budgets(this.#node);
+    this.#budgets = new Budgets(this.#node, this.#node.ledger);
     this.#runner = this.#runnerOf(logic);
     refuse(this.#call((runner) => runner.start(this.#setup)));
   }
@@ -115,6 +115,17 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   /** What the match has finished with; none while it runs. */
   get result(): TypesOf<M>["result"] | undefined {
     return this.#node.finished?.result as TypesOf<M>["result"];
+  }
+
+  /** What the match has dropped or swallowed, or a node would have cut it off for. `rookery test` warns of trouble that no test has read. */
+  get trouble(): Trouble[] {
+    return this.#node.ledger.look();
+  }
+
+  /** Why each input that did not fit `static inputs` was dropped. The log has only the first for each field. */
+  get misfits(): string[] {
+    this.#node.ledger.look("input_misfit");
+    return this.#misfits;
   }
 
   /** What the match has set and logged, and who sits in it. */
@@ -163,7 +174,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
       const { inputs } = this.#runner;
       if (inputs) inputs.reason = "";
       this.#call((runner) => runner.message(from, n, data), seenAtMs);
-      if (inputs?.reason) this.misfits.push(inputs.reason);
+      if (inputs?.reason) this.#misfits.push(inputs.reason);
     });
   }
 

@@ -2,8 +2,10 @@
 
 import type { Codec } from "./codec.ts";
 import { engine, type Host, type Payload, SCAN, TO } from "./host.ts";
+import { MockLedger } from "./mock-trouble.ts";
 import type { Replica } from "./replica.ts";
 import type { LeaveReason, Player, Seat } from "./rookery.d.ts";
+import { UNLOGGED } from "./trouble.ts";
 
 /** Something that a match has asked of the world outside. `kind` is the name of the method, and the other fields are its arguments. */
 export interface Request {
@@ -35,6 +37,7 @@ export class Recorder implements Host {
   /** By the numbers of their requests. */
   readonly scans = new Map<number, { prefix: string; cursor: string | undefined; limit: number }>();
   readonly lines: string[] = [];
+  readonly ledger = new MockLedger();
   label: Record<string, string> = {};
   finished: { result: unknown } | undefined;
   isJoinable = true;
@@ -160,8 +163,9 @@ export class Recorder implements Host {
   }
 
   log(level: number, line: string): void {
-    this.lines.push(line);
-    engine.host.log(level, line);
+    const example = this.ledger.hear(line);
+    if (example === undefined || level !== UNLOGGED) this.lines.push(example ?? line);
+    if (example === undefined) engine.host.log(level, line);
   }
 
   tell(request: number, target: string, data: Payload): void {

@@ -54,7 +54,7 @@ export interface Manifest {
    * Applies each seat's inputs evenly, one before each tick, so that the others see its row move smoothly and nobody is faster for sending
    * more. `hz` makes it several a tick, and is a multiple of `tickHz`. Inputs whose `type` is in `except` take no step. Default: false.
    */
-  pace?: boolean | { hz?: number; except?: readonly string[] };
+  pace?: boolean | { hz?: number; except?: readonly (string | number)[] };
   /** Default: 1. */
   minPlayers?: number;
   /** Default: 8. */
@@ -536,9 +536,11 @@ export interface ListSchema<V, S> extends Schema<V[], readonly S[]>, Rules<ListS
 
 export interface SetSchema<K> extends Schema<Set<K>, ReadonlySet<K>>, Rules<SetSchema<K>>, Defaults<ReadonlySet<K>>, Bounds {}
 
+type TagOf<F> = keyof F & (string | number);
+
 export interface TaggedSchema<F extends Record<string, Schema>>
-  extends Schema<{ [K in keyof F & string]: Flat<{ type: K } & Infer<F[K]>> }[keyof F & string], never>,
-    Sends<{ [K in keyof F & string]: Flat<{ type: K } & Sent<F[K]>> }[keyof F & string]> {
+  extends Schema<{ [K in TagOf<F>]: Flat<{ type: K extends number ? K | `${K}` : K } & Infer<F[K]>> }[TagOf<F>], never>,
+    Sends<{ [K in TagOf<F>]: Flat<{ type: K } & Sent<F[K]>> }[TagOf<F>]> {
   /** Is only a type, and has no value. */
   readonly isTagged: true;
 }

@@ -1,7 +1,8 @@
 // Warns of integers in JSON that have more digits than a number holds. The engine's parser finds them, whoever calls `JSON.parse`. It changes
 // no value.
 
-import { type Host, LEVELS } from "./host.ts";
+import type { Host } from "./host.ts";
+import { report } from "./trouble.ts";
 
 const DIGITS_SHOWN_MAX = 40;
 
@@ -24,7 +25,8 @@ export class Rounding {
     const shown = digits.length > DIGITS_SHOWN_MAX ? `${digits.slice(0, DIGITS_SHOWN_MAX)}…` : digits;
     const remedy =
       "Have it sent as a text, or take its digits from the JSON itself, such as `ctx.body` of a hook (docs/reference/scripts.md)";
-    this.host.log(LEVELS.warn, `the integer ${shown} in JSON is rounded to ${Number(digits)}, since a number holds 53 bits. ${remedy}`);
+    const example = `the integer ${shown} in JSON is rounded to ${Number(digits)}, since a number holds 53 bits. ${remedy}`;
+    report(this.host, "value_lost", "JSON.parse", example);
   }
 
   /** Parses JSON whose text the script may still ask for. Its warning waits for `release`. */

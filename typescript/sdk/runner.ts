@@ -24,6 +24,7 @@ import { takeCursor } from "./storage.ts";
 import { Synced } from "./synced.ts";
 import { Tables } from "./tables.ts";
 import { FIRST_TIMEOUT, Timeouts } from "./timeouts.ts";
+import { report, type TroubleKind, UNLOGGED } from "./trouble.ts";
 
 type InviteeRow = [playerId: string, team: number, party: string | undefined, properties: string];
 export type SetupRow = [matchId: string, name: string | undefined, params: Payload, invited: InviteeRow[], extra: Pairs];
@@ -125,16 +126,20 @@ export class Runner {
       input = this.codec.decode(data);
     } catch {
       // Nested too deeply. That is no fault of the match logic, so no call fails.
-      this.inputs?.unread(seat);
+      if (this.inputs) this.inputs.unread(seat);
+      else report(this.host, "input_misfit", "", `an input of seat ${seat} is dropped: it is nested too deeply`, UNLOGGED);
       return;
     }
     if (this.inputs) input = this.inputs.check(seat, input);
-    if (input !== MISFIT) this.game.message?.(this.ctx, seat, input, n);
+    if (input === MISFIT) return;
+    if (this.game.message) this.game.message(this.ctx, seat, input, n);
+    else this.input(seat, n, input);
   }
 
   /** Takes the place of `message` for an input that the engine has read and checked (engine/plain_inputs.c). */
   input(seat: number, n: number, input: unknown): void {
-    this.game.message?.(this.ctx, seat, input, n);
+    if (this.game.message) this.game.message(this.ctx, seat, input, n);
+    else this.lacks("message", "input_misfit", `an input of seat ${seat}`);
   }
 
   tick(elapsedMs: number): void {
@@ -145,16 +150,18 @@ export class Runner {
   timer(id: number): void {
     if (id === START_TIMER) {
       const why = `\`start\` has neither finished nor got an answer for ${START_STALL_MS / 1_000} s, while joins waited for it`;
-      this.host.log(LEVELS.error, `the match ends: ${why} (\`joinsAwait\` in the manifest)`);
+      report(this.host, "budget", "start", `the match ends: ${why} (\`joinsAwait\` in the manifest)`, LEVELS.error);
       this.refuseLate("the match did not start in time");
     } else if (id >= FIRST_TIMEOUT) this.timeouts.fire(id, this.ctx);
-    else this.game.timer?.(this.ctx, id);
+    else if (this.game.timer) this.game.timer(this.ctx, id);
+    else this.lacks("timer", "timer_dropped", `timer ${id}`);
   }
 
   /** A node gives the module in `sender`, after a space. */
   receive(sender: string, data: Payload, mocked?: string): void {
     const [matchId, module] = mocked === undefined ? sender.split(" ") : [sender, mocked];
-    this.game.receive?.(this.ctx, matchId, this.decodeForeign(data), module);
+    if (this.game.receive) this.game.receive(this.ctx, matchId, this.decodeForeign(data), module);
+    else this.lacks("receive", "mail_dropped", `mail from ${matchId}`);
   }
 
   answer(request: number, rows: Answer): void {
@@ -165,13 +172,12 @@ export class Runner {
       }
       // A script that has awaited nothing may use such numbers itself.
       if (this.awaited.count !== 0) {
-        this.host.log(
-          LEVELS.warn,
-          "the answer to a request from before the match was loaded is dropped, and the code that awaited it does not run",
-        );
+        const example = "the answer to a request from before the match was loaded is dropped, and the code that awaited it does not run";
+        report(this.host, "request_failed", "", example);
         return;
       }
     }
+    if (typeof rows === "string" && !this.game.answer) this.lacks("answer", "request_failed", `the error "${rows}" of request ${request}`);
     const cursor = typeof rows === "string" ? undefined : takeCursor(rows);
     const outcome =
       typeof rows === "string"
@@ -249,6 +255,10 @@ export class Runner {
     // The author's own `load` has made the state of what the earlier version saved.
     if (this.synced && !this.object) addDefaults(this.synced.tables.types[0], Reflect.get(this.game, "state"));
     return refusal ?? this.timeouts.misfit() ?? this.object?.misfit(this.ctx);
+  }
+
+  private lacks(method: string, kind: TroubleKind, what: string): void {
+    report(this.host, kind, method, `${what} is dropped: the match has no method \`${method}\``, UNLOGGED);
   }
 
   /** Makes the first call of the match's object. */

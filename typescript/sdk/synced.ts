@@ -1,10 +1,11 @@
 // The synced state of one match: when its field `state` is handed to the node, and the methods of the context that need a schema.
 
-import { engine, type Host, LEVELS } from "./host.ts";
+import { engine, type Host } from "./host.ts";
 import { forgetLosses } from "./losses.ts";
 import type { Context } from "./rookery.d.ts";
 import type { Row } from "./schema.ts";
 import type { Tables } from "./tables.ts";
+import { report } from "./trouble.ts";
 import { explain, type Fault, planOf, touch } from "./walk.ts";
 
 /** A top-level map with a history. */
@@ -77,7 +78,7 @@ export class Synced {
     // All fields of a struct that is missing have the same fault.
     const lines = new Set(faults.map((fault) => explain(this.tables, fault)));
     if (this.state === undefined) lines.add("a match with `static schema = State` needs the field `state = State.create()`");
-    for (const line of lines) this.host.log(LEVELS.warn, line);
+    for (const line of lines) report(this.host, "value_lost", fieldOf(line), line);
   }
 
   private touch(name: string): void {
@@ -117,4 +118,9 @@ export class Synced {
     }
     return copy;
   }
+}
+
+/** The path with which a warning begins, without its keys. */
+function fieldOf(line: string): string {
+  return /^state\S*/.exec(line.replace(/\[("(\\.|[^"\\])*"|[^\]]*)\]/g, "[]"))?.[0] ?? "state";
 }

@@ -2,11 +2,13 @@
 
 import { engine, LEVELS } from "./host.ts";
 import { inspect } from "./inspect.ts";
+import { takeUnseen } from "./mock-trouble.ts";
 import { unswallowed } from "./wasm-errors.ts";
 
 export { type JoinOptions, type MessageOptions, MockHost, type MockOptions } from "./mock.ts";
 export { type CallOptions, MockBackend, type MockBackendOptions } from "./mock-backend.ts";
 export type { MockEndpoint } from "./mock-store.ts";
+export type { Trouble } from "./mock-trouble.ts";
 export type { Request } from "./recorder.ts";
 
 const tests: [name: string, body: () => unknown][] = [];
@@ -61,6 +63,7 @@ export function runTests(): void {
       failed += 1;
       engine.host.log(LEVELS.info, `FAIL  ${name}\n      ${inspect(error).replaceAll("\n", "\n      ")}`);
     }
+    for (const line of takeUnseen()) engine.host.log(LEVELS.warn, `      warning: ${line}`);
   }
   const summary = `${tests.length - failed} passed, ${failed} failed`;
   if (failed > 0 || tests.length === 0) {

@@ -1,8 +1,9 @@
 // The timers of a script, on the node's timers. The functions of `setTimeout` and `setInterval` are in the match's memory, so they survive
 // an undo, a move and a take-over, but no `save` and `load`. The timers of `ctx.after` and `ctx.every` are data, and are saved with the fields.
 
-import { type Host, LEVELS } from "./host.ts";
+import type { Host } from "./host.ts";
 import type { Context, Match } from "./rookery.d.ts";
+import { report } from "./trouble.ts";
 
 /** Timers below are those of `ctx.setTimer`. */
 export const FIRST_TIMEOUT = 2 ** 31;
@@ -69,7 +70,7 @@ export class Timeouts {
       due.run();
     } else {
       const remedy = "ctx.after and ctx.every outlast that";
-      this.host.log(LEVELS.warn, `a setTimeout or setInterval from before the match was loaded is dropped; ${remedy}`);
+      report(this.host, "timer_dropped", "", `a setTimeout or setInterval from before the match was loaded is dropped; ${remedy}`);
     }
   }
 

@@ -1,4 +1,4 @@
-// What each module costs: the time of a tick against its period, and the longest call against its limit.
+// What each module costs: the time of a tick against its period, and the longest call against its limit. Also its trouble.
 
 import { copyOf, find } from "./player.ts";
 
@@ -16,9 +16,10 @@ export interface Figures {
   matches: number;
   longest_us: number;
   limit_us: number;
+  trouble: { kind: string; count: number; example: string; place?: string }[];
 }
 
-const NONE: Figures = { calls: 0, ticks: 0, seconds: 0, matches: 0, longest_us: 0, limit_us: 0 };
+const NONE: Figures = { calls: 0, ticks: 0, seconds: 0, matches: 0, longest_us: 0, limit_us: 0, trouble: [] };
 /** From this share of its budget on, a time is shown in red. */
 const TIGHT = 0.8;
 
@@ -42,8 +43,19 @@ export function showFigures(modules: Module[], figures: typeof before): void {
     if (now.matches === 0) showTime(find(".tick", row), 0, 0);
     else if (count > 0 && ms >= 0) showTime(find(".tick", row), ms / count, tick_hz ? 1000 / tick_hz : now.limit_us / 1000);
     showTime(find(".longest", row), now.longest_us / 1000, now.limit_us / 1000);
+    showTrouble(find(".trouble", row), now.trouble);
   }
   before = figures;
+}
+
+/** Items are kept, so that an example stays open while its count rises. */
+function showTrouble(list: HTMLElement, trouble: Figures["trouble"]): void {
+  while (list.children.length > trouble.length) list.lastElementChild?.remove();
+  for (const [index, { kind, count, example, place }] of trouble.entries()) {
+    const item = list.children[index] ?? list.appendChild(copyOf("#trouble"));
+    find("summary", item).textContent = `${count.toLocaleString("en")} × ${kind}${place ? ` at ${place}` : ""}`;
+    if (find("pre", item).textContent !== example) find("pre", item).textContent = example;
+  }
 }
 
 function showTime(line: HTMLElement, ms: number, budgetMs: number): void {

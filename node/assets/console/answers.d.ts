@@ -57,6 +57,7 @@ declare namespace Api {
   type Sample = { at: number; node: string } & Record<Figure, number>;
   type History = { now: number; every_ms: number; samples: Sample[] };
 
+  type Trouble = { kind: string; count: number; example: string; place?: string };
   type Failure = {
     event: number;
     call: string;
@@ -87,6 +88,7 @@ declare namespace Api {
     outcome?: unknown;
     reason?: string;
     failures?: Failure[];
+    trouble?: Trouble[];
     usage?: { events: number; budgets: Budget[] };
     upgrade?: { from: string; state: string; why?: string };
     label?: Record<string, string>;

@@ -1,4 +1,4 @@
-// One match, live or over: its failures, budgets, seats, state and log, and what an operator can do to it.
+// One match, live or over: its trouble, failures, budgets, seats, state and log, and what an operator can do to it.
 
 import { ask, button, typedJson } from "../actions.js";
 import { call, download, LONG_MS, path, withQuery } from "../api.js";
@@ -131,9 +131,16 @@ function overview(match) {
     lacksBackup && callout("warn", "No other node has a copy of this match."),
     match.unsaved && callout("bad", `It is not being saved: ${match.unsaved}`),
     match.saved_as_images && callout("warn", `It is saved only as images: ${match.saved_as_images}`),
+    match.trouble && card("Trouble", h("div.stack.tight", {}, match.trouble.map(trouble)), quiet("each with its first example")),
     failures.length > 0 && card("Failed calls", h("div.stack.tight", {}, failures), quiet("the newest first")),
     h("div.columns", {}, card("About", about), usage && card("Budgets", usage.budgets.map(budget))),
   ];
+}
+
+/** @param {Api.Trouble} trouble */
+function trouble({ kind, count, example, place }) {
+  const title = h("p", {}, h("strong", {}, `${number(count)} × ${kind}`), place && [" at ", code(place)]);
+  return h("div.callout.warn.trouble", { key: `${kind} ${place}` }, title, h("p", {}, example.split("\n    at ")[0]));
 }
 
 /** @param {Api.Budget} budget */

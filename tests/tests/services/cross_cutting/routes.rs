@@ -101,6 +101,7 @@ impl Scene<'_> {
             ("jobs/{id}", format!("jobs/{webhook}")),
             ("matches/{target}", format!("matches/{finished}")),
             ("matches/{target}/logs", format!("matches/{failed}/logs")),
+            ("trouble", "trouble".to_owned()),
             ("matches/{target}/recording", format!("matches/{failed}/recording")),
             (
                 "timelines/{target}",
