@@ -33,6 +33,15 @@ const CASES: &[(&str, &str)] = &[
         "6",
     ),
     ("const a = { x: [7] }; return [a.x, replace(a), a.x];", "[[7],[7],0]"),
+    // A method that is missing is named, whatever its arguments call.
+    (
+        "const a = { n: 1 }; try { a.jump(a.n ? Math.abs(1) : 2, a.n += 1, [a].at(0)?.n); } catch (e) { return e.message; }",
+        "\"jump is not a function\"",
+    ),
+    (
+        "const a = [1]; try { a.push(a[0](), a.map(0)); } catch (e) { return e.message; }",
+        "\"not a function\"",
+    ),
     // Variables of the module that look constant.
     ("const before = late; setLate()(); return [before, late];", "[1,2]"),
     (
