@@ -38,12 +38,18 @@ pub(crate) fn adapt<E>(
     let is_loader = is_of_emscripten(code);
     if is_loader {
         locate_files(code, address)?;
-        // Without `-O` a timer reports slow downloads if there are timers. The top level has none.
         for (test, answer) in [
+            // Without `-O` a timer reports slow downloads if there are timers. The top level has none.
             ("typeof setInterval", "typeof undefined"),
             ("&& globalThis.setInterval", "&& false"),
+            // Newer loaders would not see the variable `window` below.
             ("!!globalThis.window", "true"),
             ("(globalThis.window || ", "(window || "),
+            // Without `-sMODULARIZE` the glue exports itself only in Node.js.
+            (
+                "\nvar Module = typeof Module != \"undefined\" ? Module : {};",
+                "\nvar Module = Module ?? (typeof module == \"object\" ? module.exports : {});",
+            ),
         ] {
             *code = code.replace(test, answer);
         }
