@@ -17,9 +17,7 @@ use std::ffi::CStr;
 use std::time::Duration;
 
 use rookery_component::interpreter::{Interpreter, MEMORY, OPTIONAL};
-use wasmtime::{
-    Caller, Linker, Memory, MemoryType, ResourceLimiter, Store, StoreLimits, StoreLimitsBuilder, Trap, UpdateDeadline,
-};
+use wasmtime::{Caller, Linker, Memory, MemoryType, ResourceLimiter, Store, Trap, UpdateDeadline};
 
 use self::packages::Packages;
 pub(super) use self::packages::ReadPackage;
@@ -61,9 +59,7 @@ enum Purpose {
 }
 
 struct Evaluation {
-    limits: StoreLimits,
-    /// What `limits` allows.
-    memory_bytes: usize,
+    memory: MemoryLimit,
     log: fn(&str),
     /// The last line, if it is an error: it may be the reason of a trap.
     error: Option<String>,
@@ -72,8 +68,6 @@ struct Evaluation {
     /// The last answer of the test host.
     answer: String,
     packages: Packages,
-    /// Whether `limits` has refused memory. An interpreter without any cannot say so itself.
-    is_out_of_memory: bool,
 }
 
 impl Evaluation {
@@ -84,15 +78,20 @@ impl Evaluation {
     }
 }
 
-impl ResourceLimiter for Evaluation {
-    fn memory_growing(&mut self, current: usize, desired: usize, maximum: Option<usize>) -> wasmtime::Result<bool> {
-        let is_allowed = self.limits.memory_growing(current, desired, maximum)?;
-        self.is_out_of_memory |= !is_allowed;
-        Ok(is_allowed)
+struct MemoryLimit {
+    bytes: usize,
+    /// An interpreter without memory cannot say so itself.
+    was_reached: bool,
+}
+
+impl ResourceLimiter for MemoryLimit {
+    fn memory_growing(&mut self, _: usize, desired: usize, _: Option<usize>) -> wasmtime::Result<bool> {
+        self.was_reached |= desired > self.bytes;
+        Ok(desired <= self.bytes)
     }
 
-    fn table_growing(&mut self, current: usize, desired: usize, maximum: Option<usize>) -> wasmtime::Result<bool> {
-        self.limits.table_growing(current, desired, maximum)
+    fn table_growing(&mut self, _: usize, _: usize, _: Option<usize>) -> wasmtime::Result<bool> {
+        Ok(true)
     }
 }
 
@@ -153,28 +152,28 @@ impl Engine {
         purpose: Purpose,
         test_host: Option<TestHost>,
     ) -> Result<Vec<u8>, PreinitError> {
-        let limits = StoreLimitsBuilder::new().memory_size(budget.memory_bytes).build();
         let mut store = Store::new(
             self.wasmtime(),
             Evaluation {
-                limits,
-                memory_bytes: budget.memory_bytes,
+                memory: MemoryLimit {
+                    bytes: budget.memory_bytes,
+                    was_reached: false,
+                },
                 log,
                 error: None,
                 purpose,
                 test_host,
                 answer: String::new(),
                 packages: Packages::default(),
-                is_out_of_memory: false,
             },
         );
-        store.limiter(|evaluation| evaluation);
+        store.limiter(|evaluation| &mut evaluation.memory);
         let made = self.evaluate(&mut store, interpreter, input, budget.cpu);
         let made = made.map_err(|error| match error.downcast_ref::<Trap>() {
             Some(Trap::Interrupt) => PreinitError::Time(budget.cpu),
             Some(trap) => {
                 let words = store.data_mut().error.take().unwrap_or_else(|| trap.to_string());
-                PreinitError::Failed(match store.data().is_out_of_memory {
+                PreinitError::Failed(match store.data().memory.was_reached {
                     true => format!("{}\n{words}", lack_of_memory(purpose, budget)),
                     false => words,
                 })
@@ -267,7 +266,7 @@ impl Engine {
         }
         let mut image = memory.data(&*store).to_vec();
         // The description is no part of the image.
-        store.data_mut().limits = StoreLimits::default();
+        store.data_mut().memory.bytes = usize::MAX;
         let describe = instance.get_typed_func::<(), u32>(&mut *store, "preinit_describe")?;
         let at = describe.call(&mut *store, ())? as usize;
         let description = CStr::from_bytes_until_nul(&memory.data(&*store)[at..])?.to_str()?;

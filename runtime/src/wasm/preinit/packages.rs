@@ -9,7 +9,7 @@ use rookery_wasm_packages::{DISPATCHER, IMPORT, Instantiated, Package};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use wasm_encoder::{Component, ComponentSectionId, RawSection};
-use wasmtime::{AsContextMut, Caller, Func, Instance, Memory, Ref, Store, StoreLimitsBuilder, Table, Val};
+use wasmtime::{AsContextMut, Caller, Func, Instance, Memory, Ref, Store, Table, Val};
 
 use super::{Evaluation, Purpose};
 use crate::wasm::cpu_time::thread_cpu_time;
@@ -179,9 +179,8 @@ impl Beside {
         }
         let evaluation = caller.data_mut();
         // The SDK has just tried how much heap is left.
-        evaluation.is_out_of_memory = false;
-        evaluation.memory_bytes += bytes as usize;
-        evaluation.limits = StoreLimitsBuilder::new().memory_size(evaluation.memory_bytes).build();
+        evaluation.memory.was_reached = false;
+        evaluation.memory.bytes += bytes as usize;
         // A build hears this from the check of its module.
         if let Some(advice) = lack_of_default_memory(needed).filter(|_| evaluation.purpose == Purpose::Tests) {
             (evaluation.log)(&format!("warning: {advice}"));
