@@ -5,8 +5,13 @@ import { answer, type Carrier, type Rapier, wrap } from "./rapier-api.ts";
 
 const FORCE_GETTERS = ["collider1", "collider2", "totalForce", "totalForceMagnitude", "maxForceDirection", "maxForceMagnitude"];
 
-interface Backlog {
+interface Habits {
   autoDrain: boolean;
+  /** Early versions clear only the collisions. */
+  clearsForces: boolean;
+}
+
+interface Backlog extends Habits {
   /** The arguments of the callback. */
   collisions: unknown[][];
   /** The results of `FORCE_GETTERS`. */
@@ -19,7 +24,8 @@ export function eventQueues(rapier: Rapier): Carrier {
   const { EventQueue } = rapier;
   /** By the pointer of a queue. */
   const backlogs = new WeakMap<object, Backlog>();
-  const clear = (backlog: Backlog | undefined): unknown => backlog && Object.assign(backlog, { collisions: [], forces: [], tears: [] });
+  const clear = (backlog: Backlog | undefined): unknown =>
+    backlog && Object.assign(backlog, { collisions: [], forces: backlog.clearsForces ? [] : backlog.forces, tears: [] });
   const serve = (method: string, list: "collisions" | "forces" | "tears", argumentsOf: (event: Rapier) => unknown[]): void =>
     wrap(EventQueue.prototype, method, (queue, call, [callback]) => {
       for (const event of backlogs.get(queue.raw)?.[list].splice(0) ?? []) callback(...argumentsOf(event));
@@ -52,7 +58,7 @@ export function eventQueues(rapier: Rapier): Carrier {
         tears.push(new rapier.SoftBodyTearEvent(event.raw));
         event.raw = undefined;
       });
-      const backlog = { autoDrain: backlogs.get(queue.raw)?.autoDrain ?? drainsItself(rapier, queue), collisions, forces, tears };
+      const backlog = { ...(backlogs.get(queue.raw) ?? habitsOf(rapier, queue)), collisions, forces, tears };
       backlogs.set(queue.raw, backlog);
       return tears.length > 0 ? "the tears of soft bodies. Drain them in the call that steps the world" : backlog;
     },
@@ -64,15 +70,17 @@ export function eventQueues(rapier: Rapier): Carrier {
   };
 }
 
-/** `autoDrain` has no getter. So this puts one event into the empty queue, and sees whether it outlasts a step. */
-function drainsItself({ World, RigidBodyDesc, ColliderDesc, ActiveEvents }: Rapier, queue: Rapier): boolean {
-  const world = new World({ x: 0, y: 0, z: 0 });
-  world.createCollider(ColliderDesc.ball(1).setSensor(true).setActiveEvents(ActiveEvents.COLLISION_EVENTS));
-  world.createCollider(ColliderDesc.ball(1), world.createRigidBody(RigidBodyDesc.dynamic()));
+/** No getter tells how a queue behaves. So this puts events into the empty queue, and sees which outlast a step, and `clear`. */
+function habitsOf({ World, RigidBodyDesc, ColliderDesc, ActiveEvents }: Rapier, queue: Rapier): Habits {
+  const world = new World({ x: 0, y: -10, z: 0 });
+  world.createCollider(ColliderDesc.ball(1).setActiveEvents(ActiveEvents.COLLISION_EVENTS | ActiveEvents.CONTACT_FORCE_EVENTS));
+  world.createCollider(ColliderDesc.ball(1), world.createRigidBody(RigidBodyDesc.dynamic().setTranslation(0, 1.999, 0)));
   world.step(queue);
   world.step(queue);
   world.free();
-  let events = 0;
-  queue.drainCollisionEvents(() => events++);
-  return events === 0;
+  let [collisions, forces] = [0, 0];
+  queue.drainCollisionEvents(() => collisions++);
+  queue.clear();
+  queue.drainContactForceEvents(() => forces++);
+  return { autoDrain: collisions === 0, clearsForces: forces === 0 };
 }
