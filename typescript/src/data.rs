@@ -15,7 +15,7 @@ use crate::graph::{BUILT_IN, Runner};
 use crate::source::Source;
 use crate::strip::Stripped;
 
-/// All data files of one script. A third of its top level's memory, which holds the files, their texts and what is made of these.
+/// All data files of one script. Its top level has them in memory at least twice.
 pub(crate) const BYTES_MAX: u64 = 16 << 20;
 
 /// Vite's way to import text.

@@ -25,10 +25,11 @@ use self::mock_backends::MockBackends;
 /// What the match logic of a project may be called.
 const ENTRIES: [&str; 2] = ["match.ts", "match.js"];
 
-/// For the top level of a script. It leaves a match a quarter of its memory, and holds a `Set` of all English words.
+/// For the top level of a script. It holds a `Set` of all English words. The engine first collects cycles when its heap has grown by half,
+/// which must happen within the 64 MiB of a match.
 const EVALUATION: Budget = Budget {
     cpu: Duration::from_secs(5),
-    memory_bytes: 48 << 20,
+    memory_bytes: 40 << 20,
 };
 
 /// For all tests together.

@@ -209,11 +209,11 @@ fn a_fault_names_its_file_and_its_remedy_or_limit() {
         (fetch, b"[1,]", "a.tmj is not JSON"),
         (&fetch.replace("a.tmj", "b.tmj"), b"", "there is no file b.tmj"),
         ("await fetch('a.tmj');", b"", "only files that it names with a literal"),
-        ("new Uint8Array(60e6);", b"", "than the 48 MiB that the top level"),
+        ("new Uint8Array(60e6);", b"", "than the 40 MiB that the top level"),
         (
-            "const most = new Uint8Array(40e6); let list; for (;;) list = { list };",
+            "const most = new Uint8Array(33e6); let list; for (;;) list = { list };",
             b"",
-            "than the 48 MiB that the top level",
+            "than the 40 MiB that the top level",
         ),
     ] {
         let (_dir, script) = project(&[("match.ts", text.as_bytes()), ("a.tmj", content)]);
