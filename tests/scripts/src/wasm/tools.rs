@@ -45,7 +45,7 @@ fn check(invoke: &str, cases: &[(&str, &str)]) {
                 None => assert_eq!(got, *expected, "{body}"),
             }
         }
-        let mut replayed = stage.game.history().unwrap().rebuild(&module).unwrap();
+        let mut replayed = stage.replayed(&module);
         assert_eq!(
             replayed.image(None).unwrap().hash(),
             stage.game.image(None).unwrap().hash()
