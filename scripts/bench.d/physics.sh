@@ -37,8 +37,12 @@ play_scenes() {
 }
 
 bench_physics() {
-    [[ $only == rooms ]] || play_scenes
+    [[ $only == rooms || $only == memory ]] || play_scenes
     [[ $only != steps ]] || return 0
     npm install --prefix tests/games --no-package-lock --ignore-scripts --no-audit --no-fund --loglevel error >&2
+    if [[ $only == memory ]]; then
+        node tests/games/toolchains/costs.mjs "$(binary_of rookery)"
+        return
+    fi
     node tests/games/physics.mjs "$(binary_of rookery)" "${seconds:-30}" "$server_cores" "$client_cores" || failed=$((failed + 1))
 }

@@ -35,7 +35,7 @@ prepare_servers() {
         hostile | calls | passwords | boards | writes) tools+=("$mode") ;;
         datagrams) tools+=(baseline datagrams) ;;
         scripts) tools+=(runtime messages) ;;
-        physics) tools+=(messages) ;;
+        physics) [[ $only == memory ]] || tools+=(messages) ;;
     esac
     if ((${#builds[@]} == 0)) && [[ -z $binaries ]]; then
         [[ $profile != dist ]] || { scripts/dist "${dist_options[@]}" || die "the server was not built"; with_server=(); }

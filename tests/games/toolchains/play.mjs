@@ -2,13 +2,14 @@
 // replay, and must return what it returns in Node.js.
 
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { WebSocket } from "ws";
-import { Cluster, eventually } from "../cluster.mjs";
-import { cache, here, run } from "./tools.mjs";
+import { eventually } from "../cluster.mjs";
+import { publish, Rookery, startCluster, writeProject } from "./project.mjs";
+import { here, run } from "./tools.mjs";
 
 /**
  * A file in `cases` exports a list of these by default.
@@ -26,51 +27,28 @@ const { values: options } = parseArgs({
   options: { binary: { type: "string", default: "target/release/rookery" }, only: { type: "string", default: "" } },
 });
 const binary = resolve(options.binary);
-const client = readFileSync(join(here, "../../../node/assets/client.js"), "base64");
-const { Rookery } = await import(`data:text/javascript;base64,${client}`);
 
 /**
  * Writes the project, and returns the values of Node.js.
  * @param {Case} one
  * @param {string} dir
  */
-function project({ name, prepare, library }, dir) {
-  writeFileSync(join(dir, "package.json"), "{}");
-  prepare(dir);
-  writeFileSync(join(dir, "library.mjs"), library);
-  cpSync(join(here, "game.mjs"), join(dir, "game.mjs"));
-  const imports = 'import { played } from "./game.mjs"; import { begin } from "./library.mjs";';
-  writeFileSync(join(dir, "match.js"), `${imports}\nexport default played("${name}", begin);\n`);
+function project(one, dir) {
+  writeProject(one, dir);
   run(dir, process.execPath, "--experimental-wasm-modules", join(here, "in-node.mjs"), String(STEPS));
   return JSON.parse(readFileSync(join(dir, "expected.json"), "utf8"));
 }
 
 /**
- * The nodes share this user's machine code, as those of `rookery dev` do, so that a package is not compiled four times.
- * @param {Case} one
- * @param {string} dir
- */
-function startCluster(one, dir) {
-  return Cluster.start(binary, dir, (node) => {
-    for (const folder of [join(cache, "engines"), join(dir, node)]) mkdirSync(folder, { recursive: true, mode: 0o700 });
-    symlinkSync(join(cache, "engines"), join(dir, node, "engines"));
-    return { ROOKERY_MATCHES__RECORD: "all", ...one.settings };
-  });
-}
-
-/**
  * Returns the match's result.
- * @param {Cluster} cluster
+ * @param {import("../cluster.mjs").Cluster} cluster
  * @param {string} name
  * @param {string} dir
  */
-async function play({ nodes }, name, dir) {
-  const [gateway, owner] = nodes;
+async function play(cluster, name, dir) {
+  const [gateway, owner] = cluster.nodes;
   const ops = ["--ops", `http://${gateway.ops}`];
-  run(dir, binary, "module", "publish", "match.js", ...ops);
-  for (const node of nodes) {
-    await eventually(`${node.name} has compiled ${name}`, async () => /^rookery_modules_waiting 0$/m.test(await node.ask("/metrics")));
-  }
+  await publish(cluster, "match.js");
   const player = new Rookery(`http://${gateway.client}`, { WebSocket });
   await player.guest();
   const match = await player.join(await player.create(name));
@@ -113,7 +91,7 @@ for (const one of cases) {
   let cluster;
   try {
     const expected = project(one, dir);
-    cluster = await startCluster(one, dir);
+    cluster = await startCluster(binary, dir, { ROOKERY_MATCHES__RECORD: "all", ...one.settings });
     assert.deepEqual(await play(cluster, one.name, dir), expected);
     await cluster.stop("SIGKILL");
     rmSync(dir, { recursive: true });
