@@ -8,7 +8,7 @@ use crate::facts::facts;
 use crate::files::quoted;
 use crate::graph::{BUILT_IN, Graph, PRODUCTION, Project, Runner, Target};
 use crate::link::{Linked, link};
-use crate::source::Source;
+use crate::source::{Source, encode_places};
 use crate::{SDK, ScriptError, data, wasm};
 
 const PACKAGES: [(&str, &str); 2] = [("rookery", "index.ts"), ("rookery/testing", "testing.ts")];
@@ -123,19 +123,14 @@ fn encode(modules: &[Linked], files: &[(String, Vec<u8>)]) -> Vec<u8> {
     } in modules
     {
         // Authors are not shown the SDK's frames.
-        let places = source.as_ref().map_or(&[][..], |source| &source.for_engine().places);
-        let places = [places, moved].concat();
-        let bytes: Vec<u8> = places
-            .as_flattened()
-            .iter()
-            .flat_map(|number| number.to_le_bytes())
-            .collect();
+        let places = source.as_ref().map_or(&[][..], |source| &source.for_engine().encoded);
+        let bytes = [places, &encode_places(moved)[..]].concat();
         head.extend([
             append(name.as_bytes()),
             append(code.as_bytes()),
             code.len(),
             append(&bytes),
-            places.len(),
+            bytes.len() / size_of::<[u32; 4]>(),
         ]);
     }
     for (name, content) in files {

@@ -258,7 +258,10 @@ impl Linker<'_> {
                 self.address(INTEROP)
             );
         }
-        let code = &module.source.stripped.code;
+        let mut code = module.source.stripped.code.as_str();
+        if has_extension(&module.source.name, &["wasm"]) && !self.needs_names(index) {
+            code = crate::wasm::without_named_exports(code);
+        }
         match self.formats[index] {
             // A `var` and a function, since a circle of `require` calls this before the module is evaluated.
             Format::CommonJs => format!(
@@ -268,6 +271,14 @@ impl Linker<'_> {
             Format::Data => format!("\n{code}{}", self.properties(index)),
             Format::Module | Format::Universal => format!("{head}\n{code}"),
         }
+    }
+
+    /// Whether an export of this module is imported by its name, or `require` takes them all.
+    fn needs_names(&self, index: usize) -> bool {
+        let modules = self.graph.modules.iter();
+        let mut imports = modules.flat_map(|module| module.source.stripped.imports.iter().zip(&module.imported));
+        self.wanted[index].as_ref().is_some_and(|names| !names.is_empty())
+            || imports.any(|(import, imported)| import.is_require() && *imported == Ok(index))
     }
 
     /// The statement of `require` for one specifier. What it needs is imported as `local`.

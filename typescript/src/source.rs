@@ -45,6 +45,8 @@ struct InputMap {
 pub(crate) struct ForEngine {
     /// Line and column in the linked code, then those in the file, all from 0.
     pub(crate) places: Vec<[u32; 4]>,
+    /// `places` as a bundle has them.
+    pub(crate) encoded: Vec<u8>,
     /// The files that this one was made of, if it has a source map.
     pub(crate) origins: Vec<String>,
     /// For each place a line `line:column origin line:column`, as `sdk/origins.ts` reads it.
@@ -153,6 +155,7 @@ impl Source {
                     );
                 }
             }
+            made.encoded = encode_places(&made.places);
             made.origins = map.as_ref().map(|map| self.origins(map)).unwrap_or_default();
             made
         })
@@ -223,6 +226,11 @@ impl Source {
         };
         map.get_sources().map(name).collect()
     }
+}
+
+pub(crate) fn encode_places(places: &[[u32; 4]]) -> Vec<u8> {
+    let numbers = places.as_flattened().iter();
+    numbers.flat_map(|number| number.to_le_bytes()).collect()
 }
 
 fn is_package(dir: &[&str]) -> bool {

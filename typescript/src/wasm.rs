@@ -67,7 +67,7 @@ pub(crate) fn lies_beside(len: u64, runner: Runner) -> bool {
 pub(crate) fn as_javascript(name: &str, bytes: &[u8], runner: Runner) -> Result<String, String> {
     let (imports, exports) =
         names_in(bytes).map_err(|error| format!("is no module of WebAssembly: {}", error.message()))?;
-    let mut code = String::new();
+    let (mut code, mut named) = (String::new(), String::new());
     if name.ends_with(AS_MODULE) {
         code += "export default await WebAssembly.compile(bytes());\n";
     } else {
@@ -83,20 +83,25 @@ pub(crate) fn as_javascript(name: &str, bytes: &[u8], runner: Runner) -> Result<
         _ = writeln!(code, "export const {EXPORTS} = instance.exports;");
         for (nth, name) in exports.iter().enumerate() {
             _ = writeln!(
-                code,
+                named,
                 "const it{nth} = instance.exports[{name}]; export {{ it{nth} as {name} }};"
             );
         }
     }
     if lies_beside(bytes.len() as u64, runner) {
         return Ok(format!(
-            "{code}function bytes() {{\nreturn $rookery_embedded({OWN_FILE}, false);\n}}\n"
+            "{code}function bytes() {{\nreturn $rookery_embedded({OWN_FILE}, false);\n}}\n{named}"
         ));
     }
     let base64 = BASE64_STANDARD.encode(bytes);
     Ok(format!(
-        "{code}function bytes() {{\nconst text = \"{base64}\";\nreturn {FROM_BASE64};\n}}\n"
+        "{code}function bytes() {{\nconst text = \"{base64}\";\nreturn {FROM_BASE64};\n}}\n{named}"
     ))
+}
+
+/// The code of [`as_javascript`] for importers that take the instance whole. A package can have a thousand exports, which are slow to parse.
+pub(crate) fn without_named_exports(code: &str) -> &str {
+    code.find("\nconst it0 = ").map_or(code, |at| &code[..=at])
 }
 
 /// An expression for the bytes of the `.wasm` beside a script. The error continues a sentence that begins with the script's name.

@@ -55,3 +55,24 @@ fn a_page_gets_the_bytes_within_a_module() {
         "{code}"
     );
 }
+
+#[test]
+fn a_match_gets_a_large_file_as_bytes_and_its_exports_by_name_only_if_it_asks() {
+    let padding = format!("\0\x7f\x01p{}", "p".repeat(125)).repeat(40);
+    let large = SMALL.replace("env", "./e") + &padding;
+    for (text, has_names) in [
+        ("import * as all from './a.wasm'; console.log(all);", false),
+        ("import { 'a-b' as one } from './a.wasm'; one();", true),
+        ("export * from './a.wasm';", true),
+    ] {
+        let files = [
+            ("match.ts", text),
+            ("a.wasm", large.as_str()),
+            ("e.js", "export function f() {}"),
+        ];
+        let made = project(&files).1.match_logic("match.ts").unwrap();
+        let made = String::from_utf8_lossy(&made);
+        assert!(made.contains(&large), "{text}");
+        assert_eq!(made.contains("const it0 = "), has_names, "{text}");
+    }
+}
