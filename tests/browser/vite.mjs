@@ -12,7 +12,7 @@ const ofCards = (file) => readFileSync(`typescript/templates/cards/${file}`);
 const FILES = {
   "match.ts": `import { data, State } from "./shared/state.ts";
     export default class Game {
-      static manifest = { name: "game", maxPlayers: 100, emptyMs: Infinity };
+      static manifest = { name: "game" };
       static schema = State;
       state = State.create({ data });
     }`,
@@ -29,6 +29,7 @@ const FILES = {
     export const data = JSON.stringify([level, width, rules, rulesText, words, raw, [...model], 'import a from "./a" with { type: "text" }'.length]);`,
   "shared/models.ts": 'export { default as model } from "./model.bin" with { type: "bytes" };',
   "levels/first one.tmj": '\ufeff{"width": 3}',
+  "levels/sound.bin": "abc",
   "shared/rules.json": "[1]",
   "shared/words.csv": Buffer.from("\ufeffä;b\r\n", "utf16le"),
   "shared/model.bin": Buffer.from([0, 200, 255]),
@@ -48,7 +49,7 @@ const FILES = {
     const game = new Rookery(server);
     game.guest().then(async () => {
       const { state } = await sync(await game.quick<Types>(name), State);
-      const late = await import("../../shared/model.bin", { with: { type: "bytes" } });
+      const late = await import("../../levels/sound.bin", { with: { type: "bytes" } });
       document.body.textContent = ["page", data, late.default.length, typeof useMatch, "match", state.data].join(" ");
     });`,
 };
@@ -102,11 +103,11 @@ await play("vite.mjs", Tab, 700, async (stage, { first: binary, second: dir }) =
       for (const frame of frames) await shows(frame, PLAYING);
       expect(!/error|warn|fail/i.test(dev.job.output), dev.job.output);
     });
-    await check(`${vite}: the page plays outside the view too, and follows a saved level`, async () => {
+    await check(`${vite}: the page plays outside the view too, and follows a saved file`, async () => {
       await page.goto(dev.url);
       await shows(page, PLAYING);
-      write("levels/first one.tmj", '{"width": 4}');
-      await shows(page, 'page [{"width":4}');
+      write("levels/sound.bin", "abcd");
+      await shows(page, "4 function");
     });
     await check(`${vite}: the match's code is not served`, async () => {
       const { status } = await fetch(`${dev.url}@fs${at("match.ts")}`);
@@ -114,7 +115,7 @@ await play("vite.mjs", Tab, 700, async (stage, { first: binary, second: dir }) =
     });
     await page.goto("about:blank");
     await dev.job.interrupt();
-    write("levels/first one.tmj", FILES["levels/first one.tmj"]);
+    write("levels/sound.bin", FILES["levels/sound.bin"]);
     await check(`${vite}: the built page connects to where it is served`, async () => {
       await shop.run(`${VITE} build`);
       const { job, url } = await serve("preview");

@@ -49,9 +49,6 @@ export function dataFiles() {
      * @param {string} importer
      */
     async transform(code, importer) {
-      const data = imported.get(importer);
-      // Vite 5 forgets the file that the first `load` has named.
-      if (data) return this.addWatchFile(data.file);
       if (importer.endsWith("?raw")) return asInMatch(importer.slice(0, -"?raw".length));
       if (!ATTRIBUTE.test(code)) return null;
       for (const { source, start, end } of importsIn(this.parse(code))) {
@@ -67,6 +64,15 @@ export function dataFiles() {
         code = code.slice(0, start) + `"${name}"${breaks}`.padEnd(clause.length) + code.slice(start + clause.length);
       }
       return { code, map: null };
+    },
+
+    /**
+     * Makes a saved file's modules load again. Vite 5 does not do that for `addWatchFile` in a virtual module.
+     * @param {{ file: string, modules: object[], server: { moduleGraph: { getModuleById(id: string): object | undefined } } }} update
+     */
+    handleHotUpdate({ file, modules, server }) {
+      const stale = [...imported].flatMap(([id, data]) => (data.file === file && server.moduleGraph.getModuleById(id)) || []);
+      return stale.length > 0 ? [...stale, ...modules] : undefined;
     },
 
     /** @param {string} name */
