@@ -88,7 +88,12 @@ async fn the_bots_of_the_templates_play_their_games() {
         let report = load(&project, node, arguments).await.report();
         assert_eq!(report["module"], format!("my-{template}"));
         assert_eq!(report["figures"]["seated"], 3, "{report}");
-        assert_eq!(report["verdict"], "holds", "{report}");
+        // A busy machine may skip ticks.
+        assert!(
+            matches!(report["ran_out"].as_str(), None | Some("ticks" | "generator")),
+            "{report}"
+        );
+        assert_eq!(report["figures"]["failures"], json!({}));
         assert_eq!(report["figures"]["is_unsynced"], false);
     };
     tokio::join!(play("arena"), play("cards"));

@@ -122,6 +122,7 @@ pub(super) fn judge(players: u32, figures: &Figures, bounds: Bounds) -> Option<S
     });
     misfits(figures)
         .or(turned_away)
+        .or_else(|| exceptions(figures, tolerated))
         .or_else(|| full_node(figures))
         .or_else(|| starved_generator(figures, bounds))
         .or_else(|| rate_limit(figures, tolerated))
@@ -281,17 +282,20 @@ fn misfits(figures: &Figures) -> Option<Shortage> {
     })
 }
 
+/// A call that throws is undone with its input, and a predicted input has no answer that could say so.
+fn exceptions(figures: &Figures, tolerated: f64) -> Option<Shortage> {
+    let thrown = worst_trouble(figures, "exception", tolerated)?;
+    Some(Resource::Failures.because(thrown.to_string()))
+}
+
 fn dropped_inputs(figures: &Figures, tolerated: f64) -> Option<Shortage> {
-    let dropped = worst_trouble(figures, &["input_dropped"], tolerated)?;
+    let dropped = worst_trouble(figures, "input_dropped", tolerated)?;
     Some(Resource::Inputs.because(dropped.to_string()))
 }
 
-/// The most frequent trouble of these kinds, if the measurement had more of them than is tolerated.
-fn worst_trouble<'f>(figures: &'f Figures, kinds: &[&str], tolerated: f64) -> Option<&'f Trouble> {
-    let all = figures
-        .trouble
-        .iter()
-        .filter(|trouble| kinds.contains(&trouble.kind.as_str()));
+/// The most frequent trouble of this kind, if the measurement had more of the kind than is tolerated.
+fn worst_trouble<'f>(figures: &'f Figures, kind: &str, tolerated: f64) -> Option<&'f Trouble> {
+    let all = figures.trouble.iter().filter(|trouble| trouble.kind == kind);
     let count: u64 = all.clone().map(|trouble| trouble.measured).sum();
     all.max_by_key(|trouble| trouble.measured)
         .filter(|_| count as f64 > tolerated)
@@ -325,8 +329,7 @@ fn failures(players: u32, figures: &Figures, tolerated: f64, are_missing: bool) 
     } else if count(&figures.failures) > tolerated {
         what.push(format!("requests failed: {}", listed(&figures.failures)));
     }
-    // A call that fails is undone with its input, and a predicted input has no answer that could say so.
-    what.extend(worst_trouble(figures, &["exception", "budget"], tolerated).map(Trouble::to_string));
+    what.extend(worst_trouble(figures, "budget", tolerated).map(Trouble::to_string));
     match figures.nodes.iter().map(|node| node.matches_failed).sum() {
         0_u64 => {}
         failed => what.push(format!("{failed} matches failed or were lost (`rookery records`)")),

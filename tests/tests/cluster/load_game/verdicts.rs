@@ -10,11 +10,10 @@ use super::{Ran, ops, run};
 const GAME: &str = r#"import { Refusal, t } from "rookery";
 const State = t.struct({ x: t.float() });
 export default class Game {
-  static manifest = { name: "game", tickHz: 5 };
+  static manifest = { name: "game" };
   static schema = State;
   static inputs = t.tagged({ move: t.struct({ x: t.float() }), boom: t.struct({}) });
   state = State.create();
-  tick() {}
   message(ctx, from, input) {
     if (input.type === "boom") throw new Error("boom");
     this.state.x = input.x;
@@ -57,12 +56,12 @@ fn check(ran: &Ran, code: i32, parts: &[&str]) {
 #[ignore = "needs node"]
 async fn bots_in_a_queue_are_no_players() {
     let builder = TestCluster::builder(1).set("limits.accounts", "1000/s burst 1000");
-    let builder = builder.set("queues.pairs.module", "echo");
+    let builder = builder.set("queues.pairs.module", "game");
     let cluster = builder.set("queues.pairs.match_on", r#"["mode"]"#).start().await;
-    cluster.publish("echo").await;
+    publish_game(&cluster).await;
 
     let stuck = r#"const number = (globalThis.bots = (globalThis.bots ?? 0) + 1);
-        await (number <= 6 ? game.quick("echo") : game.queue("pairs", { mode: `${number}` }));"#;
+        await (number <= 6 ? game.quick("game") : game.queue("pairs", { mode: `${number}` }));"#;
     let ran = play(&cluster, stuck, "--players 40 --slow 1h --wait 100ms --json").await;
     check(&ran, 1, &["6 of 40 bots had a seat", "--wait", r#""ran_out":"seats""#]);
     let figures = &ran.report()["figures"];
@@ -138,5 +137,5 @@ async fn inputs_that_are_not_played_are_named_with_their_place() {
     assert_eq!(ran.report()["figures"]["trouble"], json!([]));
 
     let ran = sending("latest('move', { type: 'boom' })", "--players 1").await;
-    check(&ran, 1, &["match.input_failed", "× exception in game at game.js:10"]);
+    check(&ran, 1, &["match.input_failed", "× exception in game at game.js:9"]);
 }

@@ -143,7 +143,7 @@ fn bots_need_seats_played_inputs_and_answers_of_each_kind() {
         "input_misfit",
     );
     check(&[|all| trouble(all, "input_dropped", 11)], Inputs, "input_dropped");
-    check(&[|all| trouble(all, "exception", 11)], Failures, "exception");
+    check(&[|all| trouble(all, "exception", 11), LATE], Failures, "exception");
     check(&[|all| trouble(all, "budget", 11)], Failures, "budget");
     check(&[|all| all.seats.overdue = 11.0, FULL_MACHINE], Seats, "--wait");
     let asking: Change = |all| all.seats.wanted = 995.0;
