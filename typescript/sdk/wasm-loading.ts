@@ -52,6 +52,11 @@ export function located(name: string, address: string): string {
   return name;
 }
 
+/** Stands where Emscripten's file system had `Date.now()`. */
+export function now(): number {
+  return isOpen ? 0 : Date.now();
+}
+
 function addressOf(url: string): string {
   if (/^(data|rookery):/.test(url)) return url;
   return beside.get(url.replace(/[?#].*/, "").replace(/^.*\//, "")) ?? url;

@@ -6,7 +6,7 @@ import { inspect } from "./inspect.ts";
 import { stackOf } from "./origins.ts";
 import { CompileError, LinkError, RuntimeError } from "./wasm-errors.ts";
 import { Global, hasInstances, type Imports, Instance, Module, Tag, validate } from "./wasm-instance.ts";
-import { actFor, closeLoading, embedded, fetch, located, owner, Response, URL } from "./wasm-loading.ts";
+import { actFor, closeLoading, embedded, fetch, located, now, owner, Response, URL } from "./wasm-loading.ts";
 import { Memory } from "./wasm-memory.ts";
 import { Table } from "./wasm-table.ts";
 
@@ -35,7 +35,11 @@ const WebAssembly = {
 
 const forLoaders = WASM_FILES ? { URL, Response, fetch } : {};
 Object.assign(globalThis, { WebAssembly }, forLoaders);
-Object.defineProperties(globalThis, { $rookery_embedded: { value: embedded }, $rookery_located: { value: located } });
+Object.defineProperties(globalThis, {
+  $rookery_embedded: { value: embedded },
+  $rookery_located: { value: located },
+  $rookery_now: { value: now },
+});
 
 engine.explainThrough = (thrown) =>
   `${inspect(thrown)}\n  It was thrown through WebAssembly, which no \`catch\` survives in a match`.toWellFormed();

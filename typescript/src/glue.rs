@@ -2,6 +2,7 @@
 //!
 //! Invariant: no change here moves code to another line.
 
+use crate::ScriptError;
 use crate::files::quoted;
 use crate::link::Linked;
 
@@ -30,28 +31,32 @@ fn is_snippet(name: &str) -> bool {
 }
 
 /// Changes code as the generator has printed it: strings have double quotes. `address` takes the name of a `.wasm` beside the module, and
-/// returns an expression that `fetch` takes for it, if there is such a file.
-pub(crate) fn adapt<E>(
+/// returns an expression that `fetch` takes for it.
+pub(crate) fn adapt(
     Linked { name, code, .. }: &mut Linked,
-    address: impl FnMut(&str) -> Result<Option<String>, E>,
-) -> Result<(), E> {
+    address: impl FnMut(&str) -> Result<String, ScriptError>,
+) -> Result<(), ScriptError> {
     let is_loader = is_of_emscripten(code);
     if is_loader {
         locate_files(code, address)?;
-        for (test, answer) in [
+        for (theirs, ours) in [
             // Without `-O` a timer reports slow downloads if there are timers. The top level has none.
             ("typeof setInterval", "typeof undefined"),
             ("&& globalThis.setInterval", "&& false"),
             // Newer loaders would not see the variable `window` below.
             ("!!globalThis.window", "true"),
             ("(globalThis.window || ", "(window || "),
+            // The SDK's `URL` resolves nothing, and the file's name is appended to this one.
+            ("new URL(\".\", ", "new URL(\"./\", "),
+            // The times of the files that it starts with are not worth a warning.
+            (" = Date.now();", " = $rookery_now();"),
             // Without `-sMODULARIZE` the glue exports itself only in Node.js.
             (
                 "\nvar Module = typeof Module != \"undefined\" ? Module : {};",
                 "\nvar Module = Module ?? (typeof module == \"object\" ? module.exports : {});",
             ),
         ] {
-            *code = code.replace(test, answer);
+            *code = code.replace(theirs, ours);
         }
     }
     // Emscripten fetches its file only in a browser, and packages do without threads only in one that is not isolated.
@@ -67,7 +72,10 @@ pub(crate) fn adapt<E>(
 
 /// Emscripten's loader passes its file's bare name to `locateFile`, and fetches whatever that returns. `sdk/wasm-loading.ts` is told which
 /// file the name means.
-fn locate_files<E>(code: &mut String, mut address: impl FnMut(&str) -> Result<Option<String>, E>) -> Result<(), E> {
+fn locate_files(
+    code: &mut String,
+    mut address: impl FnMut(&str) -> Result<String, ScriptError>,
+) -> Result<(), ScriptError> {
     const END: &str = ".wasm\"";
     let ends: Vec<usize> = code.match_indices(END).map(|(at, _)| at + END.len()).collect();
     for end in ends.into_iter().rev() {
@@ -76,10 +84,8 @@ fn locate_files<E>(code: &mut String, mut address: impl FnMut(&str) -> Result<Op
         };
         let (before, file) = (&code[..start], &code[start + 1..end - 1]);
         let is_value = ["(", "= ", "+ ", "return "].iter().any(|sign| before.ends_with(sign));
-        if is_value
-            && !file.contains(['/', '\n'])
-            && let Some(address) = address(file)?
-        {
+        if is_value && !file.contains(['/', '\n']) {
+            let address = address(file)?;
             code.replace_range(start..end, &format!("$rookery_located({}, {address})", quoted(file)));
         }
     }

@@ -189,15 +189,12 @@ impl Taken {
         for module in modules.iter_mut().filter(|module| module.source.is_some()) {
             taken.take_imported(module, files)?;
             taken.take_embedded(module);
-            taken.take_fetched(module, files)?;
         }
+        // What is only named comes second, since it may never be fetched.
         for module in modules.iter_mut().filter(|module| module.source.is_some()) {
+            taken.take_fetched(module, files)?;
             let dir = parent(&files.path(&module.name)).to_owned();
-            glue::adapt(module, |file| {
-                let path = dir.join(file);
-                let found = files.look_for(&path);
-                found.map(|(_, len)| taken.add_located(files, &path, len)).transpose()
-            })?;
+            glue::adapt(module, |file| taken.add_for_loader(files, &dir.join(file)))?;
         }
         Ok(taken)
     }
@@ -267,12 +264,16 @@ impl Taken {
         Ok(address)
     }
 
-    /// Adds the file that a loader names. The script may give it the bytes instead, so a file beyond the limit fails only its `fetch`.
-    fn add_located(&mut self, files: &Files, path: &Path, len: u64) -> Result<String, ScriptError> {
-        match self.bytes + len > BYTES_MAX && !self.fetched.contains_key(path) {
-            true => Ok(self.add_as(REFUSED, too_much(&files.name(path), BYTES_MAX).0.into())),
-            false => self.add_file(files, path, len),
-        }
+    /// Adds the `.wasm` that a loader names. The loader may get its bytes in another way, so a fault fails only its `fetch`.
+    fn add_for_loader(&mut self, files: &mut Files, path: &Path) -> Result<String, ScriptError> {
+        let why = match files.look_for(path) {
+            Some((_, len)) if self.bytes + len <= BYTES_MAX || self.fetched.contains_key(path) => {
+                return self.add_file(files, path, len);
+            }
+            Some(_) => too_much(&files.name(path), BYTES_MAX).0,
+            None => format!("there is no file {}; keep it beside its loader", files.name(path)),
+        };
+        Ok(self.add_as(REFUSED, why.into()))
     }
 
     fn take_fetched(
@@ -283,6 +284,9 @@ impl Taken {
         let mut addresses = Vec::new();
         for url in source.iter().flat_map(|source| &source.stripped.urls) {
             addresses.push(match url.find(files, name) {
+                Ok((path, _)) if is_installed(name) && has_extension(&path, &["wasm"]) => {
+                    self.add_for_loader(files, &path)?
+                }
                 // A package names scripts for its workers, which a match does not have.
                 Ok((path, len)) if !(is_installed(name) && is_script(&path)) => self.add_file(files, &path, len)?,
                 Err(why) if !is_installed(name) => self.add_as(REFUSED, why.into()),

@@ -62,6 +62,12 @@ impl Build {
             .out
             .clone()
             .unwrap_or_else(|| script.root.join(format!("{name}.wasm")));
+        // What this command writes is a component. A core module is another tool's output, which the script probably loads.
+        anyhow::ensure!(
+            !std::fs::read(&out).is_ok_and(|old| old.starts_with(b"\0asm\x01\0\0\0")),
+            "{} is WebAssembly from another tool, and is not overwritten: name another file with --out",
+            out.display()
+        );
         script::write(&out, &component)?;
         say(format!("{} ({} KiB)", out.display(), component.len().div_ceil(1024)));
         self.build_page(script, name)?;

@@ -10,6 +10,12 @@ fn webassembly_has_a_limit_of_its_own() {
     let embedding = |mib: usize| format!("export const text = 'AGFzbQE{}';", "A".repeat(mib << 20));
     assert!(bundle(&[("match.ts", &embedding(5))]).is_ok());
     let large = "\0".repeat(7 << 20);
+    // A package may name a file that it never fetches, as automerge does for its second loader.
+    let loader = (
+        "node_modules/p/index.js",
+        "export default () => fetch(new URL('a.wasm', import.meta.url));",
+    );
+    assert!(bundle(&[("match.ts", "import 'p';"), loader, ("node_modules/p/a.wasm", &large)]).is_ok());
     for text in [
         &embedding(9),
         "import './a.wasm';",

@@ -1,9 +1,10 @@
 // Glue for tools.wat, which loads and catches in the ways of Emscripten and wasm-bindgen.
 
-module.exports = async ({ locateFile }) => {
+module.exports = async ({ locateFile = (file) => new URL(".", undefined).href + file }) => {
   const isWeb = typeof window === "object" && !!globalThis.window;
   if (!isWeb) throw "both async and sync fetching of the wasm failed";
   if (typeof setInterval !== "undefined") setInterval(() => {}, 10_000);
+  module.createdAt = Date.now();
   const env = {
     guarded(callback) {
       try {

@@ -188,6 +188,21 @@ fn a_swallowed_exception_fails_its_own_test_and_no_other() {
 }
 
 #[test]
+fn a_loader_finds_its_file_without_a_warning_or_is_told_that_it_is_missing() {
+    static SAID: Mutex<String> = Mutex::new(String::new());
+    let (dir, _) = with_tools("match.ts", &format!("await load({{}}); {}", class("")), "plain");
+    let build = || {
+        let bundle = project(dir.path()).match_logic("match.ts").unwrap();
+        engine().preinit(ENGINE, &bundle, BUDGET, |line| SAID.lock().push_str(line))
+    };
+    build().unwrap();
+    assert_eq!(*SAID.lock(), "");
+    std::fs::remove_file(dir.path().join("tools.wasm")).unwrap();
+    let why = build().unwrap_err().to_string();
+    assert!(why.contains("there is no file tools.wasm"), "{why}");
+}
+
+#[test]
 fn the_glue_for_node_gets_its_file_without_fs() {
     let head = "const wasmPath = `${__dirname}/probe.wasm`; const bytes = require('fs').readFileSync(wasmPath);";
     assert_eq!(
