@@ -3,6 +3,13 @@
 
 import { WASM } from "./facts.ts";
 
+/** Something in a package's memory that the match uses, and that a save lacks. */
+export interface Unsaved {
+  pointer: object;
+  /** What it is, and the remedy. */
+  text: string;
+}
+
 export interface Adapter {
   /** The package, as `memoryOwners` has it. */
   readonly owner: string;
@@ -14,8 +21,8 @@ export interface Adapter {
   describe(objects: object[]): Map<object, object | string>;
   /** Makes a pointer again. It must not use other objects of the save. */
   restore(data: unknown): unknown;
-  /** Runs a save. Returns its result, and a text if that lacks something that the match uses. */
-  watchSave<Result>(save: () => Result): [Result, string | undefined];
+  /** Runs a save. Returns its result, and what that lacks. */
+  watchSave<Result>(save: () => Result): [Result, Unsaved[]];
   /** Runs a load, and warns of what the author's own code has lost in it. */
   watchLoad<Result>(load: () => Result): Result;
   /** Notes that the match has no more use for a pointer. */
@@ -36,15 +43,30 @@ export function adaptedClasses(): Adapter["classes"] {
   return Object.assign({}, ...adapters.map(({ classes }) => classes));
 }
 
-/** Runs a save. Returns its result, and what that lacks of the memories of WebAssembly, if the match has called any. */
-export function watchSave<Result>(save: () => Result, [adapter, ...others] = adapters): [Result, string | undefined] {
-  if (adapter) {
-    const [[result, lackOfOthers], lack] = adapter.watchSave(() => watchSave(save, others));
-    return [result, lack ?? lackOfOthers];
+/** A package with a memory and no adapter. */
+export function unadaptedOwner(): string | undefined {
+  return memoryOwners.find((owner) => !adapters.some((one) => one.owner === owner));
+}
+
+export function watchSave<Result>(save: () => Result, [adapter, ...others] = adapters): [Result, Unsaved[]] {
+  if (!adapter) return [save(), []];
+  const [[result, ofOthers], unsaved] = adapter.watchSave(() => watchSave(save, others));
+  return [result, [...unsaved, ...ofOthers]];
+}
+
+/** Calls `notice` when any of these pointers of wasm-bindgen is first used. */
+export function watchUse(pointers: object[], notice: () => void): void {
+  let isNoticed = false;
+  for (const pointer of pointers.filter((one) => Object.hasOwn(one, "__wbg_ptr"))) {
+    const address: unknown = Reflect.get(pointer, "__wbg_ptr");
+    const get = (): unknown => {
+      if (!isNoticed) notice();
+      isNoticed = true;
+      Object.defineProperty(pointer, "__wbg_ptr", { value: address, writable: true });
+      return address;
+    };
+    Object.defineProperty(pointer, "__wbg_ptr", { get });
   }
-  const foreign = memoryOwners.find((owner) => !adapters.some((one) => one.owner === owner));
-  const remedy = "Write `save` and `load`, for the match or with `defineSave` for a class";
-  return [save(), foreign && `the WebAssembly of ${foreign}, whose memory does not pass to a new version. ${remedy}`];
 }
 
 export function watchLoad<Result>(load: () => Result, [adapter, ...others] = adapters): Result {

@@ -3,7 +3,7 @@
 // A function that the constructor puts into a field is not saved: the next constructor makes it anew. If it may have captured random
 // numbers or the time, those that the constructor got are saved, and the next one gets the same.
 
-import { adapters, isPointer } from "./adapters.ts";
+import { adapters, isPointer, type Unsaved, unadaptedOwner, watchUse } from "./adapters.ts";
 import { recipeOf } from "./arrows.ts";
 import type { Awaited } from "./awaited.ts";
 import type { SavedClass } from "./classes.ts";
@@ -13,12 +13,14 @@ import { pathTo, reachable } from "./contents.ts";
 import { parseDeep } from "./deep-json.ts";
 import { addDefaults } from "./defaults.ts";
 import { type Host, LEVELS } from "./host.ts";
+import { inspect } from "./inspect.ts";
 import { withOrigins } from "./origins.ts";
 import type { Context, Match, MatchClass } from "./rookery.d.ts";
 import type { Type } from "./schema.ts";
 import { pack } from "./state.ts";
 import { DRAWS_MAX, setTape, type Tape } from "./tape.ts";
 import type { MethodTimer, Timeouts } from "./timeouts.ts";
+import { report } from "./trouble.ts";
 import { type Constant, type Fields, unpack } from "./unpack.ts";
 
 /** How a state begins that holds the match's fields, and not what its own `save` returned. The number is that of the format. */
@@ -199,9 +201,33 @@ export class GameObject {
   misfit(ctx: Context): string | undefined {
     const replaced = new Set(this.#replaced.splice(0));
     const orphan = replaced.size > 0 && reachable([this.game], new Set([ctx]), isTopLevel).find((one) => replaced.has(one));
-    if (!orphan) return undefined;
+    if (!orphan) {
+      // A variable outside of the fields may still hold it.
+      const text = "the match uses the world of its constructor, which the saved world has replaced. Reach the world through its field";
+      watchUse([...replaced], () => report(this.owner.host, "value_lost", "replaced world", inspect(new Error(text))));
+      return undefined;
+    }
     const why = "it belongs to the world of the constructor, which the saved world has replaced. Make it anew in `load`";
     return withPlace(this.logic, `cannot load this${pathTo(this.game, orphan, [ctx])}: ${why}`).toWellFormed();
+  }
+
+  /** For a match that has called WebAssembly: throws if a save may lack some of those memories, unless the author has allowed that. */
+  checkMemories(unsaved: Unsaved[], ctx: Context): void {
+    const [owner, transient = []] = [unadaptedOwner(), this.logic.transient];
+    if (!transient.includes("WebAssembly")) {
+      const remedy = "Write `save` and `load`, for the match or with `defineSave` for a class";
+      const lack = unsaved[0]?.text ?? (owner && `the WebAssembly of ${owner}, whose memory does not pass to a new version. ${remedy}`);
+      const otherwise = 'If the match needs nothing more of that memory, write `static transient = ["WebAssembly"]`';
+      if (lack) throw new TypeError(`cannot save the match's fields: it uses ${lack}. ${otherwise}`);
+    }
+    // The author may have meant only the other package.
+    if (!owner || unsaved.length === 0) return;
+    const values = transient.map((key) => (this.game as Fields)[key]);
+    const meant = reachable(values, new Set([this.game, ctx]), isTopLevel);
+    for (const { pointer, text } of unsaved) {
+      if (!meant.includes(pointer)) report(this.owner.host, "value_lost", "unsaved world", `the save lacks ${text}`);
+      for (const adapter of adapters) adapter.discard(pointer);
+    }
   }
 
   /** Throws if a field would not come back as it is. */

@@ -31,7 +31,7 @@ export function enter(running: Current): void {
 }
 
 /** The match or the run of a function that was entered last. */
-export const running = (): object | undefined => current;
+export const running = (): Current | undefined => current;
 
 const log = (level: number, line: string): void => (current ?? engine).host.log(level, line);
 const now = (): number => current?.host.now() ?? 0;

@@ -1,10 +1,12 @@
 // Saves Rapier's worlds as snapshots, and notices the two ways in which one would be lost in silence: no field holds it, or the author's
 // own code restores a snapshot without the `userData` that the world had.
 
+import type { Unsaved } from "./adapters.ts";
 import { running } from "./globals.ts";
 import { engine } from "./host.ts";
 import { caller, withOrigins } from "./origins.ts";
 import { type Carrier, type Rapier, wrap } from "./rapier-api.ts";
+import { report } from "./trouble.ts";
 
 const SETS = ["bodies", "colliders", "impulseJoints", "multibodyJoints", "softBodies"];
 const PIPELINES = ["physicsPipeline", "serializationPipeline", "debugRenderPipeline", "queryPipeline"];
@@ -67,14 +69,13 @@ export class Worlds implements Carrier {
     return world;
   }
 
-  watchSave<Result>(save: () => Result): [Result, string | undefined] {
+  watchSave<Result>(save: () => Result): [Result, Unsaved[]] {
     const saved = new Set<object>();
     this.#saved = saved;
     try {
       const result = save();
-      const lost = this.#uses.find((use) => isAlive(use) && use.match === running() && !saved.has(use.pointer.deref()));
-      const where = lost?.place ? `, first at ${withOrigins(lost.place)}` : "";
-      return [result, lost && `a world of Rapier that no saved field holds${where}. Make it in a field, or \`free\` it after its use`];
+      const lost = this.#uses.filter((use) => isAlive(use) && use.match === running() && !saved.has(use.pointer.deref()));
+      return [result, lost.map(unsaved)];
     } finally {
       this.#saved = undefined;
     }
@@ -105,6 +106,11 @@ export class Worlds implements Carrier {
 
 function isAlive({ pointer }: Use): boolean {
   return Boolean(pointer.deref()?.__wbg_ptr);
+}
+
+function unsaved({ pointer, place }: Use): Unsaved {
+  const what = `a world of Rapier that no saved field holds${place ? `, first at ${withOrigins(place)}` : ""}`;
+  return { pointer: pointer.deref(), text: `${what}. Make it in a field, or \`free\` it after its use` };
 }
 
 function withExtras(snapshot: Uint8Array, world: Rapier): Uint8Array {
@@ -138,6 +144,7 @@ function warnOfLosses(world: Rapier, extras: Extras, place = "`load`"): void {
     return lost.length > 0 ? [`\`${key}\` on ${lost.length} of its ${set}`] : [];
   });
   if (losses.length === 0) return;
-  const remedy = "Set it again in `load`, or remove your `save`: a world in a field is saved whole";
-  console.warn(`${withOrigins(place)}: the restored world has lost ${losses.join(" and ")}, which a snapshot lacks. ${remedy}`);
+  const remedy = "Set it again in `load`. A match without a `save` of its own keeps its world whole";
+  const [where, what] = [withOrigins(place), `the restored world has lost ${losses.join(" and ")}, which a snapshot lacks`];
+  report((running() ?? engine).host, "value_lost", where, `${where}: ${what}. ${remedy}`);
 }

@@ -5,7 +5,7 @@
 //
 // Saved matches have a pointer as `[{ kind, data }, ...path]`, and a freed one as `[]`.
 
-import { type Adapter, adapters, isPointer } from "./adapters.ts";
+import { type Adapter, adapters, isPointer, type Unsaved } from "./adapters.ts";
 import { asPlain, type Carrier, type Rapier } from "./rapier-api.ts";
 import { characters, pids, vehicles } from "./rapier-controllers.ts";
 import { eventQueues } from "./rapier-events.ts";
@@ -85,7 +85,7 @@ class RapierAdapter implements Adapter {
     return follow(origin.loaded, path);
   }
 
-  watchSave<Result>(save: () => Result): [Result, string | undefined] {
+  watchSave<Result>(save: () => Result): [Result, Unsaved[]] {
     return this.#worlds.watchSave(save);
   }
 

@@ -204,10 +204,9 @@ export class Runner {
     const hasCalledWasm = engine.wasm.calls() !== this.wasmCalls;
     this.object ??= new GameObject(this.logic, this, this.constructed as Constructed);
     const { object } = this;
-    const [saved, lack] = watchSave(() => object.save(this.ctx));
-    if (!lack || !hasCalledWasm || this.logic.transient?.includes("WebAssembly")) return saved;
-    const otherwise = 'If the match needs nothing more of that memory, write `static transient = ["WebAssembly"]`';
-    throw new TypeError(`cannot save the match's fields: it uses ${lack}. ${otherwise}`);
+    const [saved, unsaved] = watchSave(() => object.save(this.ctx));
+    if (hasCalledWasm) object.checkMemories(unsaved, this.ctx);
+    return saved;
   }
 
   private saveByAuthor(): Payload {
@@ -251,7 +250,20 @@ export class Runner {
       );
     }
     this.needMethod("load");
-    const refusal = this.begin(() => this.game.load?.(this.ctx, this.setupOf(setup), { by, state }));
+    // A version that has dropped `save` may have a `load` that only adjusts fields. It would go on with those of the constructor.
+    let isIgnored = !this.object && !this.game.save && state !== undefined && state !== null;
+    const given = {
+      by,
+      get state(): unknown {
+        isIgnored = false;
+        return state;
+      },
+      set state(changed) {
+        state = changed;
+      },
+    };
+    const refusal = this.begin(() => this.game.load?.(this.ctx, this.setupOf(setup), given));
+    if (isIgnored) return refusal ?? `version ${by} has a \`save\` of its own, so no field is restored: \`load\` must read \`saved.state\``;
     // The author's own `load` has made the state of what the earlier version saved.
     if (this.synced && !this.object) addDefaults(this.synced.tables.types[0], Reflect.get(this.game, "state"));
     return refusal ?? this.timeouts.misfit() ?? this.object?.misfit(this.ctx);

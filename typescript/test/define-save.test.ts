@@ -187,6 +187,22 @@ test("the match's own `save` and `load` are named when they cannot be used", () 
   assertThrows(() => upgrade({ save: () => 1n }), "cannot encode what `save` has returned");
 });
 
+test("a version that has dropped `save` is refused if its `load` ignores what that had returned", () => {
+  class Own extends Holder {
+    save = (): unknown => this.value;
+  }
+  class Adjusting extends Holder {
+    load(): void {}
+  }
+  class Reading extends Holder {
+    load(_ctx: Context, _setup: unknown, saved: { state: unknown }): void {
+      this.value = saved.state;
+    }
+  }
+  assertThrows(() => upgraded(7, Own, Adjusting), "`load` must read `saved.state`");
+  assertEqual(upgraded(7, Own, Reading), 7);
+});
+
 test("`defineSave` refuses what it could not honour", () => {
   const both = { save: () => 0, load: () => ({}) as never };
   assertThrows(() => defineSave(undefined as never, both), "takes a class");

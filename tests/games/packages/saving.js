@@ -7,8 +7,12 @@ const vector = (x, y, z = 0) => ({ x, y, z });
 const OWNERS = new WeakMap();
 let RAPIER;
 
+// Another package with WebAssembly: a module that has only a memory.
+new WebAssembly.Instance(new WebAssembly.Module(Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0, 5, 3, 1, 0, 1)));
+
 class Game {
   static manifest = { name: "game" };
+  static transient = ["WebAssembly", "scratch"];
   static schema = t.struct({ rows: t.list(t.struct({ x: t.int(), body: t.local(null) })) });
   state = { rows: [] };
   world = new RAPIER.World(vector(0, -10));
@@ -206,14 +210,38 @@ function testGoingOn() {
 
 function testRefusals() {
   test("a world that no field holds is refused until it is freed, and so are its bodies", () => {
-    const host = new MockHost(Game);
+    const host = new MockHost(Object.assign(class extends Game {}, { transient: [] }));
     const outside = new RAPIER.World(vector(0, 0));
     host.game.stray = outside.createRigidBody(RAPIER.RigidBodyDesc.fixed());
     assertThrows(() => host.upgrade(), "cannot save this.stray.rawSet, which holds a part of a world that is not saved");
     host.game.stray = undefined;
     assertThrows(() => host.upgrade(), "a world of Rapier that no saved field holds, first at saving.js:");
     outside.free();
-    host.upgrade();
+    assertThrows(() => host.upgrade(), "it uses the WebAssembly of saving.js");
+  });
+
+  test("beside another package such a world is reported, unless a transient field holds it", () => {
+    const worlds = [0, 1].map(() => new RAPIER.World(vector(0, 0)));
+    const said = (prepare) => JSON.stringify(upgraded(prepare).node.lines);
+    assert(said(() => worlds[0].step()).includes("the save lacks a world of Rapier"));
+    assertEqual(
+      said((game) => Object.assign(game, { scratch: worlds[1] }).scratch.step()),
+      "[]",
+    );
+  });
+
+  test("a use of the constructor's world after a load is reported", () => {
+    let leaked;
+    class Leaking extends Game {
+      constructor() {
+        super();
+        leaked = this.world;
+      }
+    }
+    const host = upgraded(() => {}, Leaking);
+    assertEqual(host.node.lines, []);
+    leaked.castRay(new RAPIER.Ray(vector(0, 5), vector(0, -1)), 9, true);
+    assert(/uses the world of its constructor.*saving.js:/.test(JSON.stringify(host.node.lines)));
   });
 
   test("a new field with a body of the constructor's world is refused, unless `load` makes it anew", () => {

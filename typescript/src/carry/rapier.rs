@@ -19,8 +19,8 @@ const ENTRIES: [&str; 5] = [
 
 pub(super) fn adapt(modules: &mut Vec<Linked>) {
     let mut is_used = false;
-    for Linked { name, code, source, .. } in modules.iter_mut() {
-        let is_entry = is_installed(name) && ENTRIES.iter().any(|entry| name.ends_with(entry));
+    let entries: Vec<bool> = modules.iter().map(|module| is_entry(&module.name, modules)).collect();
+    for (Linked { name, code, source, .. }, is_entry) in modules.iter_mut().zip(entries) {
         let Some(source) = source.as_ref().filter(|_| is_entry) else {
             continue;
         };
@@ -39,4 +39,14 @@ pub(super) fn adapt(modules: &mut Vec<Linked>) {
     }
     let adapter = format!("{BUILT_IN}rapier");
     modules.retain(|module| is_used || !module.name.starts_with(&adapter));
+}
+
+/// Builds before 0.12 have other pointers, which the adapter would overlook. They count as any other package with WebAssembly.
+fn is_entry(name: &str, modules: &[Linked]) -> bool {
+    let dir = ENTRIES.iter().find_map(|entry| name.strip_suffix(entry));
+    dir.filter(|_| is_installed(name)).is_some_and(|dir| {
+        let dir = format!("{dir}/");
+        let mut beside = modules.iter().filter(|module| module.name.starts_with(&dir));
+        beside.any(|module| module.code.contains("__wbg_ptr"))
+    })
 }

@@ -302,9 +302,16 @@ fn a_class_that_defines_its_save_may_hold_anything() {
 
 #[test]
 fn only_a_script_with_rapier_has_its_adapter() {
-    for (file, expected) in [("rapier.js", true), ("other.js", false)] {
+    for (file, pointer, expected) in [
+        ("rapier.js", "__wbg_ptr", true),
+        ("rapier.js", "ptr", false),
+        ("other.js", "__wbg_ptr", false),
+    ] {
         let (path, script) = (format!("node_modules/any/{file}"), format!("import 'any/{file}';"));
-        let bundle = built(&[(&path, "export class World {}"), ("match.ts", &script)]);
+        let bundle = built(&[
+            (&path, &format!("export class World {{ {pointer} = 0; }}")),
+            ("match.ts", &script),
+        ]);
         assert_eq!(bundle.contains("drainCollisionEvents"), expected);
     }
 }
