@@ -10,6 +10,7 @@ use base64::prelude::BASE64_STANDARD;
 use serde::de::IgnoredAny;
 
 use crate::ScriptError;
+use crate::data_type::DataType;
 use crate::files::{Files, has_extension, quoted, read_bytes};
 use crate::graph::{BUILT_IN, Runner};
 use crate::source::Source;
@@ -24,38 +25,6 @@ pub(crate) const RAW: &str = "?raw";
 /// An expression for the bytes of the base64 in `text`, also in older browsers.
 pub(crate) const FROM_BASE64: &str =
     "Uint8Array.fromBase64?.(text) ?? Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0))";
-
-/// The attribute `type` of an import.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum DataType {
-    Json,
-    Text,
-    Bytes,
-}
-
-impl DataType {
-    pub(crate) fn named(word: &str) -> Option<Self> {
-        [Self::Json, Self::Text, Self::Bytes]
-            .into_iter()
-            .find(|one| one.word() == word)
-    }
-
-    fn word(self) -> &'static str {
-        match self {
-            Self::Json => "json",
-            Self::Text => "text",
-            Self::Bytes => "bytes",
-        }
-    }
-
-    /// The name of the module that has a file as this type.
-    pub(crate) fn module_of(self, file: String) -> String {
-        match self == Self::Json && has_extension(&file, &["json"]) {
-            true => file,
-            false => format!("{file}?{}", self.word()),
-        }
-    }
-}
 
 /// The file that a module's name stands for, if that is data.
 pub(crate) fn file_of(module: &str) -> Option<(&str, DataType)> {

@@ -49,6 +49,11 @@ impl Files {
         }
     }
 
+    /// Whether a module may have a file as data. A package gets none of the author's files, which a page would make public.
+    pub(crate) fn is_open_to(&self, module: &str, path: &Path) -> bool {
+        !is_installed(module) || is_installed(&self.name(&real(path)))
+    }
+
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         joined(&self.root, name)
     }

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::data::{self, DataType};
+use crate::data_type::DataType;
 use crate::files::{Files, ReadText, has_extension, is_installed, is_script, quoted, read_bytes, real};
 use crate::resolve::{Meaning, Resolver, Verb};
 use crate::source::{Cache, Source};
 use crate::strip::{ClassFields, Dropped, Format, How, Import};
-use crate::{ScriptError, glue, urls, wasm};
+use crate::{ScriptError, data, glue, urls, wasm};
 
 /// How names of modules begin that are no files of the author.
 pub(crate) const BUILT_IN: &str = "rookery:";
@@ -232,6 +232,13 @@ impl Walk<'_> {
         for url in &source.stripped.urls {
             let files = &mut *self.resolver.files;
             match url.find(files, &source.name).map(|(path, _)| files.name(&path)) {
+                Ok(file) if self.target.runner == Runner::Page && urls::is_private(&file) => {
+                    self.warn(
+                        source,
+                        url.at,
+                        &format!("{file} is hidden or a node's data, so the page does not get it"),
+                    );
+                }
                 Ok(file) if self.target.runner == Runner::Page && urls::is_compiled(&file) => {
                     self.add(file, Some((index, url.at)))?;
                 }
@@ -400,6 +407,9 @@ impl Walk<'_> {
             false => self.names.entry(real(&path)).or_insert(file).clone(),
         };
         match data_type {
+            Some(_) if !self.resolver.files.is_open_to(from, &path) => Err(format!(
+                "a package cannot import {file}, which is outside of node_modules"
+            )),
             Some(data_type) => Ok(data_type.module_of(file)),
             None if is_script(&path) || has_extension(&path, &["json", "wasm"]) => Ok(wasm::name_for(file, import)),
             None => Err(data::advice(&file, specifier, matches!(import.how, How::Later(_)))),

@@ -11,6 +11,7 @@ mod backend_use;
 mod bundle;
 mod carry;
 mod data;
+mod data_type;
 mod error;
 mod facts;
 mod files;

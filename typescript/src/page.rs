@@ -96,7 +96,9 @@ impl Project {
             return Ok(quoted(&url.literal));
         };
         let (file, (_, query)) = (self.files.name(&path), url.parts());
-        if urls::is_compiled(&file) {
+        if urls::is_private(&file) {
+            return Ok(quoted(&url.literal));
+        } else if urls::is_compiled(&file) {
             // The module's name stays a string of its own, which `rookery build` replaces.
             return Ok(format!("\"./{}\" + {}", file_name(&file), quoted(query)));
         }

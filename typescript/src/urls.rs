@@ -32,7 +32,7 @@ impl FileUrl {
             .split_at(self.literal.find(['?', '#']).unwrap_or(self.literal.len()))
     }
 
-    /// The file and its size. A package cannot name the author's files, which a page would make public.
+    /// The file and its size.
     pub(crate) fn find(&self, files: &mut Files, module: &str) -> Result<(PathBuf, u64), String> {
         let relative = percent_decode_str(self.parts().0)
             .decode_utf8_lossy()
@@ -41,13 +41,19 @@ impl FileUrl {
         let paths = [&from, &real(&from)].map(|from| joined(parent(from), &relative));
         for path in &paths {
             if let Some((_, len)) = files.look_for(path)
-                && (!is_installed(module) || is_installed(&files.name(&real(path))))
+                && files.is_open_to(module, path)
             {
                 return Ok((path.clone(), len));
             }
         }
         Err(format!("there is no file {}", files.name(&paths[0])))
     }
+}
+
+/// Whether a file stays out of a page although a module names it, as code for Node.js may name `.env` or a node's database.
+pub(crate) fn is_private(file: &str) -> bool {
+    let is_private = |part: &str| part == "rookery-data" || part.starts_with('.') && part != "..";
+    !is_installed(file) && file.split('/').any(is_private)
 }
 
 /// Whether a page gets this file as a module, for a worker. No browser runs TypeScript.

@@ -107,6 +107,9 @@ pub(crate) fn without_named_exports(code: &str) -> &str {
 /// An expression for the bytes of the `.wasm` beside a script. The error continues a sentence that begins with the script's name.
 pub(crate) fn bytes_beside(files: &mut Files, script: &Path, file: &str) -> Result<String, String> {
     let path = parent(script).join(file);
+    if !files.is_open_to(&files.name(script), &path) {
+        return Err(format!("loads {file}, which is outside of node_modules"));
+    }
     // So that a change of the file is noticed.
     files.look_for(&path);
     let bytes = read_bytes(&path).map_err(|why| format!("loads {file}, which {why}"))?;
@@ -161,6 +164,12 @@ pub(crate) fn too_much(name: &str, bytes_max: u64) -> ScriptError {
     ))
 }
 
+fn uses_fetch(code: &str) -> bool {
+    let is_in_name = |letter: char| letter.is_alphanumeric() || matches!(letter, '_' | '$');
+    let mut found = code.match_indices("fetch");
+    found.any(|(at, word)| !code[..at].ends_with(is_in_name) && !code[at + word.len()..].starts_with(is_in_name))
+}
+
 /// What has moved out of the code, by the names that `engine/sources.c` knows as those of files.
 #[derive(Default)]
 pub(crate) struct Taken {
@@ -169,7 +178,7 @@ pub(crate) struct Taken {
     fetched: BTreeMap<PathBuf, String>,
     bytes: u64,
     data_bytes: u64,
-    /// Whether any file uses `fetch`. Otherwise the files that are named are for the page, and would only take a match's memory.
+    /// Whether any file uses `fetch`, but for packages' loaders. Otherwise the author's files that are named are for the page.
     fetches: bool,
 }
 
@@ -179,11 +188,12 @@ impl Taken {
         let imported = modules
             .iter()
             .filter_map(|module| module.source.as_ref()?.data.as_ref());
+        let is_loader = |module: &Linked| is_installed(&module.name) && module.code.contains("WebAssembly");
         let mut taken = Self {
             data_bytes: imported.map(|data| data.len() as u64).sum(),
             fetches: modules
                 .iter()
-                .any(|module| module.source.is_some() && module.code.contains("fetch")),
+                .any(|module| module.source.is_some() && !is_loader(module) && uses_fetch(&module.code)),
             ..Self::default()
         };
         for module in modules.iter_mut().filter(|module| module.source.is_some()) {
@@ -248,7 +258,7 @@ impl Taken {
             if self.bytes > BYTES_MAX {
                 return Err(too_much(&file, BYTES_MAX));
             }
-        } else if !self.fetches {
+        } else if !self.fetches && !is_installed(&file) {
             return Ok(self.add_as(
                 REFUSED,
                 format!("{file} was left out, since no file calls `fetch` by its name").into(),

@@ -103,30 +103,22 @@ impl Resolver<'_> {
         config.meaning()
     }
 
-    /// The configuration that a file belongs to, as in an editor: the nearest that lists it, or else the nearest. The nearest and its
-    /// references follow in any case, since a file that none of them lists may be imported by any.
+    /// The configuration that lists a file, among the nearest and its references. All of these follow, since a file that none lists may be
+    /// imported by any. One further up is not asked: `tsc` compiles what a project imports with that project's options.
     fn configs_of(&mut self, file: &Path) -> Result<Vec<Rc<Config>>, String> {
-        let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
         if is_installed(&self.files.name(file)) {
-            return Ok(found);
+            return Ok(Vec::new());
         }
-        for path in parent(file)
+        let mut candidates = parent(file)
             .ancestors()
-            .flat_map(|dir| ["tsconfig.json", "jsconfig.json"].map(|name| dir.join(name)))
-        {
-            if self.files.look_for(&path).is_none() {
-                continue;
-            }
-            if found.is_empty() {
-                let nearest = self.config(&path)?;
-                for path in [&path].into_iter().chain(&nearest.references) {
-                    found.push(self.config(path)?);
-                }
-            }
-            if let Some(owner) = self.owner(&path, file, &mut seen) {
-                found.insert(0, owner);
-                break;
-            }
+            .flat_map(|dir| ["tsconfig.json", "jsconfig.json"].map(|name| dir.join(name)));
+        let Some(path) = candidates.find(|path| self.files.look_for(path).is_some()) else {
+            return Ok(Vec::new());
+        };
+        let nearest = self.config(&path)?;
+        let mut found = Vec::from_iter(self.owner(&path, file, &mut BTreeSet::new()));
+        for path in [&path].into_iter().chain(&nearest.references) {
+            found.push(self.config(path)?);
         }
         self.warnings
             .extend(found.iter().flat_map(|config| &config.missing).cloned());

@@ -9,7 +9,7 @@ use oxc_ast::ast::{
 use oxc_span::GetSpan;
 
 use super::Fault;
-use crate::data::DataType;
+use crate::data_type::DataType;
 
 #[derive(Debug)]
 pub(crate) struct Import {

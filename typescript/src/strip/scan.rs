@@ -17,7 +17,7 @@ use oxc_span::GetSpan;
 use super::Fault;
 use super::imports::{How, Import};
 use super::namespaces::Members;
-use crate::data::DataType;
+use crate::data_type::DataType;
 use crate::urls::{self, FileUrl};
 
 /// What oxc would pass on, and the engine refuse without a line of the author's file.

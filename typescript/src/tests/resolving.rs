@@ -90,10 +90,8 @@ fn a_file_has_the_aliases_of_the_configuration_that_lists_it() {
         let files = [("tsconfig.json", root), ("one.json", one), ("two.json", two)];
         assert_eq!(resolved("~/x", &files), "b/x.ts", "{files:?}");
     }
-    let above = [
-        ("tsconfig.json", "{@b}"),
-        ("src/tsconfig.json", r#"{"include": ["test"]}"#),
-    ];
+    let inner = r#"{"include": ["test"], "compilerOptions": {"paths": {"~/*": ["../b/*"]}}}"#;
+    let above = [("tsconfig.json", "{@a}"), ("src/tsconfig.json", inner)];
     assert_eq!(resolved("~/x", &above), "b/x.ts");
 }
 

@@ -87,8 +87,9 @@ pub(super) fn write_site(site: &Site, out: &Path, sources: Sources) -> anyhow::R
         write(&out.join(&file), read(&file)?)?;
         written.insert(file);
     }
-    for file in site.assets.keys() {
+    for (file, path) in &site.assets {
         if written.insert(file.clone()) {
+            eprintln!("the page names {}, which is public as {file}", path.display());
             write(&out.join(file), read(file)?)?;
         }
     }

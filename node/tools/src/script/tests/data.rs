@@ -118,6 +118,19 @@ fn a_page_gets_the_files_that_it_names_and_no_others() {
 }
 
 #[test]
+fn neither_a_package_nor_an_address_makes_a_private_file_public() {
+    let (dir, script) = every_way();
+    let (main, mut sources) = (dir.path().join("client/main.ts"), script.sources());
+    write(&main, "new URL('../.env', import.meta.url);").unwrap();
+    Site::build(&script, &mut sources, &[MAIN], "game", "0").unwrap();
+    assert!(sources.page_assets().is_empty() && sources.page_warnings()[0].contains(".env is hidden"));
+    write(&main, "import 'p';").unwrap();
+    write(&dir.path().join("node_modules/p/index.js"), "import '../../.env?raw';").unwrap();
+    let why = Site::build(&script, &mut script.sources(), &[MAIN], "game", "0").unwrap_err();
+    assert!(why.to_string().contains("a package cannot import .env"), "{why}");
+}
+
+#[test]
 fn a_change_of_a_data_file_is_noticed() {
     for file in ["shared/model.bin", "shared/rows.csv", "node_modules/p/add.wasm"] {
         let (dir, script) = every_way();
@@ -134,7 +147,11 @@ fn a_change_of_a_data_file_is_noticed() {
 fn a_match_that_fetches_nothing_does_not_hold_the_files_that_it_names() {
     let [empty, large] = [0, 100_000].map(|len| {
         let (_dir, script) = project(&[
-            ("match.ts", b"new URL('a.png', import.meta.url);"),
+            (
+                "match.ts",
+                b"import 'p'; function fetchBall() {} new URL('a.png', import.meta.url);",
+            ),
+            ("node_modules/p/index.js", b"WebAssembly.compileStreaming(fetch(''));"),
             ("a.png", &vec![1; len]),
         ]);
         script.sources().match_logic("match.ts").unwrap().len()
