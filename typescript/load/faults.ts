@@ -9,8 +9,11 @@ import { count, fail, tally } from "./tally.ts";
 const ORDINARY = ["match.closed", "match.not_joined", "queue.expired", "offline", "aborted"];
 /** Lasting refusals that depend on the number of players. */
 const CROWDED = ["match.full", "match.too_many"];
-/** Lasting errors that no rule of a game explains: the module or the request is faulty. */
-const BROKEN = /^(bad_message|unknown_type|too_large|match\.input_failed|module\..*|function\.(failed|not_found)|leaderboard\.not_found)$/;
+/** Refusals that the game's rules, or what other players do, explain. Every other error is a failure. */
+const REFUSALS = (
+  "function.refused match.refused match.not_found name.taken queue.unknown queue.already_waiting party.not_found party.full " +
+  "storage.conflict storage.not_found player.not_found group.not_found relation.full"
+).split(" ");
 
 /** The `details` of the errors that are counted. The client keeps that object when it passes an error on as a new one. */
 const counted = new WeakSet<object>();
@@ -22,7 +25,7 @@ export function isOrdinary(error: unknown): boolean {
 /** Counts the error of a request once, and returns what it is. A full match is a failure only if the bot does not catch it. */
 export function countAnswer(error: unknown): "failure" | "refusal" | undefined {
   if (!(error instanceof RookeryError) || isOrdinary(error) || CROWDED.includes(error.code)) return undefined;
-  const isFailure = error.retry || BROKEN.test(error.code);
+  const isFailure = error.retry || !(REFUSALS.includes(error.code) || error.details.gate);
   if (!counted.has(error.details)) count(isFailure ? tally.failures : tally.refusals, error);
   counted.add(error.details);
   return isFailure ? "failure" : "refusal";

@@ -127,6 +127,12 @@ impl Figures {
             answers.add_gain(&then.answers, &now.answers);
             requests.add_gain(&then.requests, &now.requests, &now.unanswered);
         }
+        let failures = if requests.add_broken(&after.bots) {
+            let none = Errors::new();
+            new_errors(after.bots.iter().map(|tally| (&none, &tally.failures)))
+        } else {
+            errors(|tally| &tally.failures)
+        };
         let (mut nodes, mut all) = (Vec::new(), Samples::default());
         for ((_, then), (name, now)) in before.nodes.iter().zip(&after.nodes) {
             let grown = now.since(then);
@@ -148,7 +154,7 @@ impl Figures {
             bytes_down_per_player: rates(|tally| tally.bytes_in).sum::<f64>() / seats.players().max(1.0),
             bytes_up_per_player: rates(|tally| tally.bytes_out).sum::<f64>() / seats.players().max(1.0),
             answer_p99_ms: answers.p99_ms(),
-            failures: errors(|tally| &tally.failures),
+            failures,
             refusals: errors(|tally| &tally.refusals),
             requests,
             trouble: Vec::new(),
@@ -252,6 +258,7 @@ mod tests {
         wanted: 0.0,
         taken: 0.0,
         overdue: 0.0,
+        remainder: 0.0,
     };
 
     fn reading(at_s: f64, database_cpu_s: Option<f64>) -> Reading {

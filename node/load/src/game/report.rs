@@ -261,6 +261,7 @@ mod tests {
                     wanted: 900.0,
                     taken: 880.0,
                     overdue: 0.0,
+                    remainder: 0.0,
                 },
                 ..Figures::default()
             },

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::crowd::printable;
+use super::crowd::{Tally, printable};
 
 /// Outcomes by the type of the request. Each function is a kind of its own.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -20,6 +20,23 @@ pub(super) struct Outcomes {
     /// The requests that took longer than `--slow`.
     pub(super) slow: u64,
     pub(super) unanswered: u64,
+}
+
+/// Fewer slow requests than this are chance, unless they are most of their kind: a percentile says little about a few.
+const SLOW_MIN: u64 = 3;
+
+/// A kind of which this share has failed since the run began is broken. Retries during a ramp stay below it.
+const BROKEN_FROM: f64 = 0.9;
+
+impl Outcomes {
+    /// The slow requests, or 0 if they are too few to judge by.
+    pub(super) fn often_slow(&self) -> u64 {
+        if self.slow >= SLOW_MIN || 2 * self.slow > self.count {
+            self.slow
+        } else {
+            0
+        }
+    }
 }
 
 impl Requests {
@@ -39,6 +56,23 @@ impl Requests {
             sum.count += count;
             sum.unanswered += count;
         }
+    }
+
+    /// Adds the broken kinds that a measurement lacks, such as a call that each bot makes once. Returns whether there are any.
+    pub(super) fn add_broken(&mut self, bots: &[Tally]) -> bool {
+        let mut ever = Self::default();
+        for tally in bots {
+            ever.add_gain(&Self::default(), &tally.requests, &BTreeMap::new());
+        }
+        ever.0
+            .retain(|kind, all| !self.0.contains_key(kind) && all.failed as f64 >= BROKEN_FROM * all.count as f64);
+        let has_any = !ever.0.is_empty();
+        self.0.extend(ever.0);
+        has_any
+    }
+
+    pub(super) fn inputs(&self) -> u64 {
+        self.0.get("match.send").map_or(0, |all| all.count)
     }
 
     pub(super) fn total(&self, outcome: fn(&Outcomes) -> u64) -> u64 {

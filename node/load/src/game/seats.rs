@@ -16,6 +16,9 @@ pub(super) struct Seats {
     pub(super) taken: f64,
     /// The bots that have waited for longer than `--wait`, less those that are too few for another match.
     pub(super) overdue: f64,
+    /// The queued bots that are too few for another match.
+    #[serde(skip)]
+    pub(super) remainder: f64,
 }
 
 impl Seats {
@@ -25,6 +28,7 @@ impl Seats {
             wanted: sum(bots, |tally| tally.asking).into(),
             taken: sum(bots, |tally| tally.seated).into(),
             overdue: sum(bots, |tally| tally.overdue).saturating_sub(remainder(bots)).into(),
+            remainder: remainder(bots).into(),
         }
     }
 
@@ -35,6 +39,7 @@ impl Seats {
             wanted: mean(|seats| seats.wanted),
             taken: mean(|seats| seats.taken),
             overdue: mean(|seats| seats.overdue),
+            remainder: mean(|seats| seats.remainder),
         }
     }
 

@@ -14,6 +14,7 @@ use serde::Serialize;
 
 use super::crowd::{Errors, printable};
 use super::figures::{Figures, NodeFigures};
+use super::requests::Outcomes;
 use super::trouble::Trouble;
 
 /// A node is full at this share of its processors. Above it, it pauses between reads all the time, and has no reserve.
@@ -34,8 +35,11 @@ const SKIPPED_MAX: f64 = 0.02;
 /// The share of the requests of each kind that may fail, and that may be slow: `--slow` bounds the 99th percentile.
 const MISSED_MAX: f64 = 0.01;
 
-/// The share of their time for which bots must have the seats that they ask for. Below it, the trial has measured the lobby.
-const SEATED_MIN: f64 = 0.25;
+/// The share of their time for which bots must have the seats that they ask for. The rest allows for the pauses between matches.
+const SEATED_MIN: f64 = 2.0 / 3.0;
+
+/// The share of the inputs that nodes may drop.
+const DROPPED_MAX: f64 = 0.001;
 
 /// Refusals that come of a limit in the configuration or the manifest, with its name.
 const LIMITS: [(&str, &str); 4] = [
@@ -131,7 +135,7 @@ pub(super) fn judge(players: u32, figures: &Figures, bounds: Bounds) -> Option<S
                 .or_else(|| late_ticks(figures, bounds))
                 .or_else(|| slow_answers(figures, bounds))
                 .or_else(|| failures(players, figures, tolerated, are_missing))
-                .or_else(|| dropped_inputs(figures, tolerated))
+                .or_else(|| dropped_inputs(figures))
                 .or_else(|| no_seats(figures, bounds, tolerated))?;
             Some(on_full_machine(figures, &symptom).unwrap_or(symptom))
         })
@@ -265,7 +269,7 @@ fn late_ticks(figures: &Figures, bounds: Bounds) -> Option<Shortage> {
 
 fn slow_answers(figures: &Figures, bounds: Bounds) -> Option<Shortage> {
     let unanswered = figures.requests.above(0.0, |all| all.unanswered);
-    let slow = figures.requests.above(MISSED_MAX, |all| all.slow);
+    let slow = figures.requests.above(MISSED_MAX, Outcomes::often_slow);
     let why = unanswered
         .map(|kinds| format!("{kinds} got no answer"))
         .or_else(|| Some(format!("{} took longer than {:?} (--slow)", slow?, bounds.slow)))?;
@@ -288,8 +292,8 @@ fn exceptions(figures: &Figures, tolerated: f64) -> Option<Shortage> {
     Some(Resource::Failures.because(thrown.to_string()))
 }
 
-fn dropped_inputs(figures: &Figures, tolerated: f64) -> Option<Shortage> {
-    let dropped = worst_trouble(figures, "input_dropped", tolerated)?;
+fn dropped_inputs(figures: &Figures) -> Option<Shortage> {
+    let dropped = worst_trouble(figures, "input_dropped", DROPPED_MAX * figures.requests.inputs() as f64)?;
     Some(Resource::Inputs.because(dropped.to_string()))
 }
 
@@ -308,7 +312,7 @@ fn no_seats(figures: &Figures, bounds: Bounds, tolerated: f64) -> Option<Shortag
             "others waited for over {:?} (--wait): check the queue's rules",
             bounds.wait
         )
-    } else if seats.taken < SEATED_MIN * seats.wanted {
+    } else if seats.taken < SEATED_MIN * (seats.wanted - seats.remainder) {
         "the others were between matches".to_owned()
     } else {
         return None;

@@ -1,6 +1,5 @@
 use super::*;
 use crate::game::crowd::Counted;
-use crate::game::requests::Outcomes;
 
 const PLAYERS: u32 = 1_000;
 const BOUNDS: Bounds = Bounds {
@@ -68,7 +67,7 @@ const FEW_FILES: Change = |figures| figures.nodes[1].connections_max = 768;
 const FULL_OF_MATCHES: Change = |figures| figures.nodes[1].matches_max = 20;
 const BUSY_NODE: Change = |figures| figures.nodes[1].cpu = 3.7;
 const LATE: Change = |figures| figures.nodes[1].tick_late_p99_ms = Some(60.0);
-const SLOW_ANSWERS: Change = |figures| calls(figures).slow = 2;
+const SLOW_ANSWERS: Change = |figures| calls(figures).slow = 3;
 const SLOW_DATABASE: Change = |figures| figures.database.p99_ms = Some(300.0);
 const LAGGING: Change = |figures| figures.generator.lag_p99_ms = 60.0;
 const FULL_MACHINE: Change = |figures| figures.generator.machine_busy = 0.95;
@@ -104,7 +103,7 @@ fn each_shortage_is_named_with_its_node_and_its_setting() {
     check(&[|all| all.failures = errors("match.full", 11)], Limit, "maxPlayers");
     let too_fast: Change = |all| all.nodes[1].rate_limited = [("inputs".into(), 50.0)].into();
     check(&[too_fast], Limit, "limits.inputs");
-    check(&[SLOW_ANSWERS], Answers, "2 of 100 × buy took longer than 250ms");
+    check(&[SLOW_ANSWERS], Answers, "3 of 100 × buy took longer than 250ms");
     check(&[MISSING], Failures, "900.0 of 1000");
     check(&[|all| all.failures = errors("timeout", 11)], Failures, "11 × timeout");
     check(&[|all| all.nodes[1].matches_failed = 1], Failures, "1 matches");
@@ -147,12 +146,12 @@ fn bots_need_seats_played_inputs_and_answers_of_each_kind() {
     check(&[|all| trouble(all, "budget", 11)], Failures, "budget");
     check(&[|all| all.seats.overdue = 11.0, FULL_MACHINE], Seats, "--wait");
     let asking: Change = |all| all.seats.wanted = 995.0;
-    check(&[asking, |all| all.seats.taken = 150.0], Seats, "150 of 995");
+    check(&[asking, |all| all.seats.taken = 600.0], Seats, "600 of 995");
     let tolerated: [Change; 5] = [
         asking,
         |all| all.seats.taken = 700.0,
-        |all| calls(all).slow = 1,
-        |all| trouble(all, "input_dropped", 0),
+        |all| calls(all).slow = 2,
+        |all| trouble(all, "input_dropped", 50),
         |all| trouble(all, "log_dropped", 50),
     ];
     assert_eq!(judged(&tolerated), None);
