@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 
 /**
- * @typedef {{ type: string, start: number, end: number, source?: Node, options?: Node, value?: unknown }} Node
+ * @typedef {{ type: string, start: number, end: number, source?: Node, options?: Node, specifiers?: Node[], value?: unknown }} Node
  * @typedef {object} Context
  * @property {(code: string) => Node} parse
  * @property {(source: string, importer: string) => Promise<{ id: string } | null>} resolve
@@ -13,20 +13,25 @@ import { readFileSync } from "node:fs";
  * @property {(message: string, at?: number) => never} error
  */
 
+const IDENTIFIER = /^[\p{ID_Start}_$][\p{ID_Continue}$]*$/u;
 const ATTRIBUTE = /\bwith["']?\s*:?\s*\{\s*["']?type["']?\s*:\s*["'`](json|text|bytes)["'`]/;
 
 /**
  * The code of a data file's module, by its type.
- * @type {Record<string, (bytes: Buffer) => string>}
+ * @type {Record<string, (bytes: Buffer, file: string) => string>}
  */
 const MODULES = {
   json(bytes) {
     const text = decode(bytes);
-    const value = JSON.parse(text);
-    const keys = value && typeof value === "object" && !Array.isArray(value) ? Object.keys(value) : [];
-    const names = keys.filter((key) => key !== "default" && /^[\p{ID_Start}_$][\p{ID_Continue}$]*$/u.test(key));
-    const fields = names.map((name) => `const _${name} = /* @__PURE__ */ Reflect.get(data, "${name}"); export { _${name} as ${name} };`);
-    return [`const data = JSON.parse(${JSON.stringify(text)}); export default data;`, ...fields].join("\n");
+    // A fault fails the build, and not the page.
+    JSON.parse(text);
+    return `export default JSON.parse(${JSON.stringify(text)});`;
+  },
+  // JSON with an export for each key. That is much code for a dictionary, so an import of only the default does not get it.
+  fields(bytes, file) {
+    const names = Object.keys(JSON.parse(decode(bytes)) ?? {}).filter((key) => key !== "default" && IDENTIFIER.test(key));
+    const fields = names.map((name) => `const _${name} = data.${name}; export { _${name} as ${name} };`);
+    return [`import data from "${nameOf(file, "json")}"; export default data;`, ...fields].join("\n");
   },
   text: (bytes) => `export default ${JSON.stringify(decode(bytes))};`,
   bytes: (bytes) => `export default Uint8Array.from(atob("${bytes.toString("base64")}"), (byte) => byte.charCodeAt(0));`,
@@ -49,16 +54,18 @@ export function dataFiles() {
      * @param {string} importer
      */
     async transform(code, importer) {
-      if (importer.endsWith("?raw")) return asInMatch(importer.slice(0, -"?raw".length));
+      // Vite has checked only the path before the first `?` or `#`.
+      if (/^[^?#]+\?raw$/.test(importer)) return asInMatch(importer.slice(0, -"?raw".length));
       if (!ATTRIBUTE.test(code)) return null;
-      for (const { source, start, end } of importsIn(this.parse(code))) {
+      for (const { source, start, end, isOfDefault } of importsIn(this.parse(code))) {
         const clause = code.slice(start, end).replace(/;$/, "");
         const type = ATTRIBUTE.exec(clause)?.[1];
         if (!type) continue;
         const { id } = (await this.resolve(source, importer)) ?? this.error(`there is no file ${source}`, start);
         const file = id.replace(/\?.*/, "");
-        const name = `rookery-${createHash("sha256").update(`${type} ${file}`).digest("hex").slice(0, 10)}`;
-        imported.set(`\0${name}`, { file, type });
+        const form = type === "json" && !isOfDefault ? "fields" : type;
+        for (const one of [type, form]) imported.set(`\0${nameOf(file, one)}`, { file, type: one });
+        const name = nameOf(file, form);
         // What follows keeps its offset and its line, so the source map stays right.
         const breaks = clause.replace(/[^\n]/g, "");
         code = code.slice(0, start) + `"${name}"${breaks}`.padEnd(clause.length) + code.slice(start + clause.length);
@@ -87,12 +94,21 @@ export function dataFiles() {
       if (!data) return null;
       this.addWatchFile(data.file);
       try {
-        return MODULES[data.type](readFileSync(data.file));
+        return MODULES[data.type](readFileSync(data.file), data.file);
       } catch (error) {
-        return this.error(`${data.file} cannot be imported as ${data.type}: ${error}`);
+        return this.error(`${data.file} cannot be imported: ${error}`);
       }
     },
   };
+}
+
+/**
+ * Names a virtual module. The name is shorter than any import that it replaces.
+ * @param {string} file
+ * @param {string} type
+ */
+function nameOf(file, type) {
+  return `rookery-${createHash("sha256").update(`${type} ${file}`).digest("hex").slice(0, 10)}`;
 }
 
 /**
@@ -101,7 +117,7 @@ export function dataFiles() {
  */
 function asInMatch(file) {
   try {
-    return { code: MODULES.text(readFileSync(file)), map: { mappings: "" } };
+    return { code: MODULES.text(readFileSync(file), file), map: { mappings: "" } };
   } catch {
     // Another plugin's module, or a file that no match could import.
     return null;
@@ -111,11 +127,14 @@ function asInMatch(file) {
 /**
  * Lists the imports and re-exports below a node, each from its specifier to the end of its attributes.
  * @param {Node} node
- * @returns {{ source: string, start: number, end: number }[]}
+ * @returns {{ source: string, start: number, end: number, isOfDefault: boolean }[]}
  */
 function importsIn(node) {
-  const { source, options, end } = node;
-  if (typeof source?.value === "string") return [{ source: source.value, start: source.start, end: options?.end ?? end }];
+  const { source, options, specifiers, end } = node;
+  if (typeof source?.value === "string") {
+    const isOfDefault = specifiers?.every(({ type }) => type === "ImportDefaultSpecifier") ?? false;
+    return [{ source: source.value, start: source.start, end: options?.end ?? end, isOfDefault }];
+  }
   return Object.values(node).flatMap((child) => (child && typeof child === "object" ? importsIn(/** @type {Node} */ (child)) : []));
 }
 

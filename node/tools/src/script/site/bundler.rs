@@ -1,5 +1,5 @@
 //! Recognises a bundler of the author's, and decides whether the page is left to it. A project may have a bundler for other work, such as
-//! tests, so a page that [`Site`] can build stays ours until the bundler's configuration has our plugin.
+//! tests, so a page that [`Site`] can build stays ours unless the bundler is configured for it.
 
 use std::path::Path;
 
@@ -33,6 +33,9 @@ const KNOWN: [(&str, &str, Option<&str>); 13] = [
 /// Both ways to import the plugin have this in them.
 const PLUGIN: &str = "rookery/vite";
 
+/// What our build says of imported JSX, style sheets and pictures.
+const NEEDS_BUNDLER: [&str; 3] = ["JSX needs a bundler", "as a style sheet", "is no script"];
+
 /// A bundler that is configured or installed in `client/` or at the project's root.
 #[derive(Debug)]
 pub struct Bundler {
@@ -41,6 +44,8 @@ pub struct Bundler {
     sign: String,
     /// Whether it is in `client/`, or its settings name that folder.
     knows_client: bool,
+    /// Whether it has a configuration file in `client/`, or one whose `root` names that folder.
+    is_rooted_in_client: bool,
     has_plugin: bool,
 }
 
@@ -90,12 +95,17 @@ impl Bundler {
             let commands = lines.filter_map(Value::as_str);
             let commands = commands.filter(|line| line.split(' ').any(|word| word == package));
             let mut settings: Vec<String> = configs.clone().map(|file| read(file)).collect();
+            let sets_root = |line: &str| line.contains("root:") && names_client(line);
+            let is_rooted_in_client = settings
+                .iter()
+                .any(|text| !folder.is_empty() || text.lines().any(sets_root));
             settings.extend(commands.map(str::to_owned));
             let is_listed = |list: &str| manifest[list].get(package).is_some();
             (!settings.is_empty() || is_listed("dependencies") || is_listed("devDependencies")).then(|| Self {
                 name,
                 sign: format!("{folder}{}", configs.min().map_or("package.json", String::as_str)),
                 knows_client: !folder.is_empty() || settings.iter().any(|text| names_client(text)),
+                is_rooted_in_client,
                 has_plugin: settings.iter().any(|text| text.contains(PLUGIN)),
             })
         });
@@ -116,12 +126,21 @@ impl Bundler {
         if !self.knows_client {
             return files().any(|file| !is_main(file) && is_source(file) && dir.join(file).is_file());
         }
-        // Vite and Parcel take a document's scripts as their input. With the others those are the output, which only needs copying.
-        if scripts.is_empty() || [VITE, PARCEL].contains(&self.name) && !files().any(is_main) {
+        if !files().any(is_main) {
+            // Vite and Parcel take a document's scripts as their input. With the others those are the output, which only needs copying.
+            let has_bundle = files().any(|file| dir.join(file).is_file()) && !files().any(is_source);
+            return [VITE, PARCEL].contains(&self.name) || !has_bundle;
+        }
+        if self.name == VITE && (self.is_rooted_in_client || dir.join("public").is_dir()) {
             return true;
         }
-        let site = Site::compile(script, &mut script.sources(), &[MAIN], "", "0");
-        !site.is_ok_and(|site| site.check_scripts().is_ok() && !needs_vite(&site))
+        match Site::compile(script, &mut script.sources(), &[MAIN], "", "0") {
+            Ok(site) if site.made.contains_key("main.js") => needs_vite(&site),
+            // That is also the name of webpack's output.
+            Ok(_) => files().any(|file| file == "main.js"),
+            // Any other error is the author's to see.
+            Err(error) => NEEDS_BUNDLER.iter().any(|words| error.to_string().contains(words)),
+        }
     }
 }
 

@@ -74,7 +74,7 @@ pub(super) fn write_site(site: &Site, out: &Path, sources: Sources) -> anyhow::R
             .strip_suffix(".map")
             .is_some_and(|of| is_a(of, &["js", "mjs", "css"]));
         if is_source(&file)
-            || is_for_tools(&file)
+            || is_for_tools(&file) && !linked.contains(&file)
             || is_map && sources == Sources::LeftOut
             || is_compiled && (renamed.contains_key(&file) || !linked.contains(&file))
         {
@@ -107,7 +107,7 @@ pub(super) fn write_site(site: &Site, out: &Path, sources: Sources) -> anyhow::R
 /// Whether a file is for package managers, compilers or bundlers. Such files may name private registries.
 fn is_for_tools(file: &str) -> bool {
     let name = file.rsplit('/').next().unwrap_or(file);
-    FOR_TOOLS.contains(&name) || name.starts_with("tsconfig.") || bundler::is_config(name)
+    FOR_TOOLS.contains(&name) || name.starts_with("tsconfig.") || bundler::is_config(file)
 }
 
 fn hash<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> String {

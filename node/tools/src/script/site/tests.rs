@@ -48,11 +48,23 @@ fn a_page_that_needs_another_bundler_is_left_to_it() {
         assert_eq!(owner(VITE_PAGE, &[sign]), "Vite", "{sign:?}");
     }
     for file in [
-        ("client/main.ts", "import '~icons/ball';"),
+        at_root,
+        ("client/vite.config.ts", ""),
+        ("client/public/ball.png", ""),
+        ("client/main.ts", "import './a.css';"),
+        ("client/main.ts", "import './a.tsx';"),
+        ("client/main.ts", "import './a.png';"),
         ("client/main.ts", "alert(import.meta.env.DEV);"),
         ("vite.config.ts", "import rookery from './.rookery/vite.mjs';"),
     ] {
-        assert_eq!(owner(OWN_PAGE, &[at_root, file]), "Vite", "{file:?}");
+        let more = [
+            ("client/package.json", HAS_VITE),
+            ("client/a.css", ""),
+            ("client/a.tsx", ""),
+            ("client/a.png", ""),
+            file,
+        ];
+        assert_eq!(owner(OWN_PAGE, &more), "Vite", "{file:?}");
     }
     let plain = [
         ("client/index.html", "<script src=app.js></script>"),
@@ -75,6 +87,12 @@ fn a_page_that_works_without_the_projects_bundler_stays_ours() {
         ("client/out.js", ""),
     ];
     assert_eq!(owner(&bundled, &[("client/webpack.config.js", "")]), "rookery");
+    for typo in ["= =", "import './mian.ts';"] {
+        assert_eq!(
+            owner(OWN_PAGE, &[("client/package.json", HAS_VITE), ("client/main.ts", typo)]),
+            "rookery"
+        );
+    }
     // A bundler that is only there for tests must not hide the page's error.
     let for_tests = ("vite.config.ts", "alias: { '@rookery/client': '' }");
     assert_eq!(owner(OWN_PAGE, &[for_tests, ("client/main.ts", "= =")]), "rookery");
@@ -122,6 +140,18 @@ fn the_files_of_tools_are_not_copied() {
     for file in files {
         assert_eq!(out.join(file).exists(), file == "manifest.json", "{file}");
     }
+}
+
+#[test]
+fn a_bundle_that_is_named_like_a_configuration_is_copied() {
+    let page = [("client/index.html", "<script src=webpack.runtime.js></script>")];
+    let (dir, script) = project(
+        &page,
+        &[("client/webpack.runtime.js", ""), ("client/js/webpack.chunk.js", "")],
+    );
+    let out = dir.path().join("dist");
+    build(&script).unwrap().write(&out).unwrap();
+    assert!(out.join("webpack.runtime.js").exists() && out.join("js/webpack.chunk.js").exists());
 }
 
 #[test]
