@@ -23,8 +23,8 @@ JSValue webassembly_object(void);
 void webassembly_wipe(void);
 
 /* callbacks.h: calls an import of WebAssembly, notes that its exception goes on through the package, and throws what a package has swallowed. */
-JSValue callbacks_call(JSContext *ctx, JSValueConst function, int argc, JSValueConst *argv);
-void callbacks_unwinds(JSContext *ctx);
+JSValue callbacks_call(JSContext *ctx, const void *instance, JSValueConst function, int argc, JSValueConst *argv);
+void callbacks_unwinds(JSContext *ctx, const void *instance);
 JSCFunction callbacks_throw_pending;
 
 /* frames.h: lines for the node, which say where the frames are and what a frame's place is. They hold until the next one. */

@@ -273,7 +273,7 @@ EXPORT("package_import") void package_import(instance *it, uint32_t which) {
     signature of = it->imports[which].of;
     JSValue arguments[of.params + 1];
     for (int i = 0; i < of.params; i++) arguments[i] = of_slot(of.letters[i], it->slots[i]);
-    JSValue result = callbacks_call(js, it->imports[which].function, of.params, arguments);
+    JSValue result = callbacks_call(js, it, it->imports[which].function, of.params, arguments);
     for (int i = 0; i < of.params; i++)
         if (of.letters[i] == 'l' || of.letters[i] == 'r') JS_FreeValue(js, arguments[i]);
     /* A conversion may run JavaScript that uses the slots. */
@@ -286,9 +286,11 @@ EXPORT("package_import") void package_import(instance *it, uint32_t which) {
     }
     if (!is_well && !it->unwinds) exports_fail("explainThrough", JS_GetException(js));
     JS_FreeValue(js, result);
-    if (!is_well) callbacks_unwinds(js), it->has_thrown = true;
+    if (!is_well) callbacks_unwinds(js, it), it->has_thrown = true;
     for (int i = 0; is_well && i < of.results; i++) it->slots[i] = results[i];
 }
+
+static JSValue trap(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) { exports_fail("explainThrough", argv[0]); }
 
 /* After a package has trapped in the build, the frames of JavaScript are still there. */
 EXPORT("preinit_trapped") void preinit_trapped(void) { exports_fail("explainTrap", JS_UNDEFINED); }
@@ -298,7 +300,7 @@ JSValue webassembly_object(void) {
         JS_CFUNC_DEF("ask", 2, ask),           JS_CFUNC_DEF("file", 2, file),         JS_CFUNC_DEF("moveWindow", 3, move_window),
         JS_CFUNC_DEF("buffer", 2, buffer),     JS_CFUNC_DEF("detach", 1, detach),     JS_CFUNC_DEF("addInstance", 2, add_instance),
         JS_CFUNC_DEF("function", 3, function), JS_CFUNC_DEF("place", 3, place),       JS_CFUNC_DEF("calls", 0, count_calls),
-        JS_CFUNC_DEF("throwSwallowed", 0, callbacks_throw_pending),
+        JS_CFUNC_DEF("throwSwallowed", 0, callbacks_throw_pending), JS_CFUNC_DEF("trap", 1, trap),
     };
     JSValue all = JS_NewObject(js);
     JS_SetPropertyFunctionList(js, all, functions, sizeof(functions) / sizeof(functions[0]));

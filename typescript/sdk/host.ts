@@ -63,6 +63,8 @@ interface Wasm {
   calls(): number;
   /** Throws the exception of a callback that a package has swallowed, if there is one (engine/callbacks.h). */
   throwSwallowed(): void;
+  /** Fails the match's call with this error, which no `catch` sees. */
+  trap(error: unknown): never;
 }
 
 /** See engine/exports.c. */

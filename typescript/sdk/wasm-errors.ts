@@ -15,3 +15,14 @@ export function unswallowed<Result>(run: () => Result): Result {
     engine.wasm.throwSwallowed();
   }
 }
+
+/** Wraps what the SDK does in place of an instruction. Its failure is a trap, also in a module that exceptions can pass through. */
+export function trapping<Values extends unknown[], Result>(run: (...values: Values) => Result): (...values: Values) => Result {
+  return (...values) => {
+    try {
+      return run(...values);
+    } catch (error) {
+      return engine.wasm.trap(error);
+    }
+  };
+}

@@ -2,7 +2,7 @@
 
 import { memoryOwners } from "./adapters.ts";
 import { engine } from "./host.ts";
-import { CompileError, LinkError } from "./wasm-errors.ts";
+import { CompileError, LinkError, trapping } from "./wasm-errors.ts";
 import { mustBeOpen, owner, refusal } from "./wasm-loading.ts";
 import { Memory, windowOf } from "./wasm-memory.ts";
 import { type Callable, type Service, serve, Table, type TableType } from "./wasm-table.ts";
@@ -101,7 +101,9 @@ export class Global {
 /** Glue makes its tags before it loads its module, whose refusal says the same. */
 export class Tag {
   constructor() {
-    throw new LinkError(refusal("uses the exceptions of WebAssembly. Take a build without them: for Rust, with its default `panic=abort`"));
+    throw new LinkError(
+      refusal("uses the exceptions of WebAssembly. Take an earlier version, or a build with Rust's default `panic=abort`"),
+    );
   }
 }
 
@@ -125,7 +127,7 @@ function link({ owner, interface: { imports, memory: pages } }: Read, given: Imp
     }
   }
   if (pages) memory ??= new Memory({ initial: pages[0], maximum: pages[1] ?? undefined });
-  return [[...functions, memory && windowOf(memory).grow, "i:i"], memory];
+  return [[...functions, memory && trapping(windowOf(memory).grow), "i:i"], memory];
 }
 
 /** The function of each entry, made when it is first asked for. */
@@ -151,7 +153,10 @@ export class Instance {
     const read = readOf(module);
     const [functions, memory] = link(read, imports);
     const tables = read.interface.tables.map((type) => new Table(type, (entry) => functionOf(entry)));
-    for (const service of read.interface.services) functions.push(serve(service, tables), service.signature);
+    for (const service of read.interface.services) {
+      const run = serve(service, tables);
+      functions.push(read.interface.unwinds && service.kind !== "call" ? trapping(run) : run, service.signature);
+    }
     const added = engine.wasm.addInstance(memory !== undefined, read.interface.unwinds, ...functions);
     if (!added) throw new RangeError(refusal("is the seventeenth instance, and a script can have 16", read.owner));
     const [instance, element] = added;

@@ -23,7 +23,7 @@ export type Service = { signature: string } & (
 );
 
 /** The function that performs an instruction for a module with these tables. */
-export let serve: (service: Service, tables: Table[]) => unknown;
+export let serve: (service: Service, tables: Table[]) => (...values: never[]) => unknown;
 
 /** Only modules make tables. Unlike a browser's, a table of functions takes any function, so `addFunction` compiles no module. */
 export class Table {
@@ -106,8 +106,8 @@ export class Table {
         case "call":
           return (...values: unknown[]) => {
             const index = values.pop() as number;
-            const added = table.get(index) as Callable | null;
-            if (!added) throw new RuntimeError(`the table has no function at ${index}`);
+            const added = table.#values[(index >>> 0) - table.#fixed] as Callable | null | undefined;
+            if (!added) return engine.wasm.trap(new RuntimeError(`the table has no function at ${index}: it is null or out of bounds`));
             return added(...values);
           };
       }

@@ -42,7 +42,7 @@ Object.defineProperties(globalThis, {
 });
 
 engine.explainThrough = (thrown) =>
-  `${inspect(thrown)}\n  It was thrown through WebAssembly, which no \`catch\` survives in a match`.toWellFormed();
+  `uncaught ${inspect(thrown)}\n  It was thrown through WebAssembly, which no \`catch\` survives in a match`.toWellFormed();
 engine.explainTrap = () =>
   stackOf(new Error())
     .replace(/^.*(rookery:.*|\(native\))\n/gm, "")

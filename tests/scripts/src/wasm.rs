@@ -89,7 +89,7 @@ fn a_package_works_as_in_a_browser_and_is_undone_and_replayed_with_its_match() {
         ),
         (
             "back = () => { throw new Error('thrown back') }; try { poke(1, 8); around(0, 0n) } catch {}",
-            "trap: Error: thrown back",
+            "trap: uncaught Error: thrown back",
         ),
         ("poke(1, 8); probe.spin()", "time"),
         (

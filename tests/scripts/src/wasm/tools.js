@@ -6,9 +6,9 @@ module.exports = async ({ locateFile = (file) => new URL(".", undefined).href + 
   if (typeof setInterval !== "undefined") setInterval(() => {}, 10_000);
   module.createdAt = Date.now();
   const env = {
-    guarded(callback) {
+    guarded: function __wbg_call_0(callback) {
       try {
-        return { value: callback() };
+        return { value: (() => callback.call(null))() };
       } catch (error) {
         return { error };
       }
@@ -30,6 +30,10 @@ module.exports = async ({ locateFile = (file) => new URL(".", undefined).href + 
     ...wasm,
     probes: () => wasm.call(() => globalThis.missing.feature).error.name,
     rejects: (callback) => Promise.reject(wasm.call(callback).error),
+    async later(callback) {
+      await null;
+      this.converts(callback);
+    },
     rethrows(callback) {
       throw wasm.call(callback).error;
     },

@@ -3,7 +3,7 @@
 use super::*;
 
 const HEAD: &str =
-    "import load from './tools.js'; const all = await load({ locateFile: (file) => `/assets/${file}?v=1` });
+    "import load from './tools.js'; const all = await load({ locateFile: (file) => `/assets/${file}?v=1` }), other = await load({});
     function boom() { throw new Error('boom'); }
     function caught(run) { try { return run(); } catch (error) { return `caught ${error.message}`; } }";
 
@@ -131,6 +131,9 @@ fn javascript_adds_functions_to_a_table_and_a_longjmp_passes_through_the_frames(
                 "all.functions.set(4, boom); return caught(() => all.attempt(4))",
                 r#""caught boom""#,
             ),
+            ("caught(() => all.indirect(9))", "trap out of bounds"),
+            ("caught(() => all.insist(boom))", &format!("trap {BOOM}")),
+            ("other.call(() => all.indirect(0, 1))", "trap Infinity"),
             ("all.attempt(4)", &format!("trap {BOOM}")),
         ],
     );
@@ -152,6 +155,8 @@ fn an_exception_of_a_callback_fails_the_call_unless_it_reaches_the_authors_catch
                 fails,
             ),
             ("all.insist(boom)", fails),
+            ("all.call(game.misspelt)", "trap 'call' of undefined"),
+            ("all.later(boom).catch(() => {})", "null"),
             ("all.rethrows(boom)", fails),
             ("all.converts(boom)", fails),
             ("all.call(async () => boom())", fails),
@@ -190,7 +195,7 @@ fn a_swallowed_exception_fails_its_own_test_and_no_other() {
 #[test]
 fn a_loader_finds_its_file_without_a_warning_or_is_told_that_it_is_missing() {
     static SAID: Mutex<String> = Mutex::new(String::new());
-    let (dir, _) = with_tools("match.ts", &format!("await load({{}}); {}", class("")), "plain");
+    let (dir, _) = with_tools("match.ts", &class(""), "plain");
     let build = || {
         let bundle = project(dir.path()).match_logic("match.ts").unwrap();
         engine().preinit(ENGINE, &bundle, BUDGET, |line| SAID.lock().push_str(line))
