@@ -70,7 +70,7 @@ fn it_runs_where_the_limit_allows_and_costs_the_pages_that_it_touches() {
     stage.run("poke(100 << 20, 5); 0");
     let stray = stage.run("poke(100 << 20, 6); poke(70 << 20, 6); poke(LAST + 1, 1)");
     assert!(
-        stray.contains("out of bounds") && stray.contains("match.ts:3:"),
+        stray.contains("out of bounds") && stage.failure().backtrace.concat().contains("match.ts:3:"),
         "{stray}"
     );
     assert_eq!(
