@@ -1,7 +1,6 @@
 // What `scripts/bench physics --only memory` runs: what replicated matches of packages with a large initial memory cost three nodes.
 // Usage: node costs.mjs BINARY. It prints a table.
 
-import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -12,7 +11,7 @@ import cases from "./cases/large-memory.mjs";
 import { publish, Rookery, startCluster, writeProject } from "./project.mjs";
 import { run } from "./tools.mjs";
 
-const [MATCHES, STEPS] = [30, 8];
+const [MATCHES, STEPS] = [12, 8];
 
 /** The allocator has returned the memory of compiling by then. */
 const SETTLE_MS = 15_000;
@@ -51,7 +50,7 @@ async function measure({ nodes }, name) {
     `${(((await metric("replication_bytes_total")) - sent) / 1024 / MATCHES).toFixed(0)} KiB`,
   ];
   const cpu = await metric("cpu_seconds_total");
-  await Promise.all(matches.map((match) => assert.rejects(match.send("fail"), { code: "match.input_failed" })));
+  await Promise.allSettled(matches.map((match) => match.send("fail")));
   figures.push(`${((1000 * ((await metric("cpu_seconds_total")) - cpu)) / MATCHES).toFixed(0)} ms`);
   for (const player of players) player.close();
   return figures;

@@ -62,7 +62,7 @@ fn compiled() -> Vec<Candidate> {
 /// The component of the TypeScript version, which needs no compiler but ours.
 fn script() -> Vec<u8> {
     let dir = Path::new(LANGUAGES).join("typescript");
-    let project = Project::new(&dir, |path| {
+    let mut project = Project::new(&dir, |path| {
         std::fs::read_to_string(path).map_err(|error| error.to_string())
     });
     let bundle = project.match_logic("match.ts").unwrap();
