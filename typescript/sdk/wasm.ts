@@ -33,6 +33,9 @@ const WebAssembly = {
     fetched(response, (bytes) => instantiate(bytes, imports)),
 };
 
+// A callback's way through glue takes the usual ten frames, which would cut off the author's call.
+Reflect.set(Error, "stackTraceLimit", 20);
+
 const forLoaders = WASM_FILES ? { URL, Response, fetch } : {};
 Object.assign(globalThis, { WebAssembly }, forLoaders);
 Object.defineProperties(globalThis, {
