@@ -11,12 +11,17 @@ use crate::trap::TrapKind;
 /// Begins the log line by which match logic reports trouble. Kind, place and example follow, with tabs between them.
 const MARK: &str = "trouble:";
 
-/// Begins the warning of a dropped input, in the Rust SDK and in scripts of 0.3.0.
-const MISFIT: &str = "an input of seat ";
+/// Warnings that the Rust SDK and the scripts of 0.3.0 write without the mark: how each begins, and what it also has.
+const UNMARKED: [(&str, &str, TroubleKind); 4] = [
+    ("an input of seat ", " is dropped: ", TroubleKind::InputMisfit),
+    ("state", " clients get ", TroubleKind::ValueLost),
+    ("state", " it decides who sees what", TroubleKind::ValueLost),
+    ("step keeps rounding away ", " became ", TroubleKind::ValueLost),
+];
 
 const PLACE_BYTES_MAX: usize = 200;
 
-/// The frames that follow the example of a failed call.
+/// The frames that follow the example of a failed call, besides the author's innermost one.
 const FRAMES_MAX: usize = 8;
 
 /// The kinds that this version counts. docs/reference/trouble.md explains each.
@@ -98,11 +103,14 @@ impl Occurrence {
 
     /// The trouble that a line of match logic reports, if it does.
     pub fn of_line(line: &str) -> Option<Self> {
-        if line.starts_with(MISFIT) && line.contains(" is dropped: ") {
+        if let Some((.., kind)) = UNMARKED
+            .iter()
+            .find(|(start, words, _)| line.starts_with(start) && line.contains(words))
+        {
             let place = None;
             return Some(Self {
                 place,
-                ..Self::new(TroubleKind::InputMisfit, line)
+                ..Self::new(*kind, line)
             });
         }
         let (kind, rest) = line.strip_prefix(MARK)?.split_once('\t')?;
@@ -136,7 +144,12 @@ impl Occurrence {
             .iter()
             .map(|frame| format!("\n    at {frame}"))
             .collect();
-        let shown = frames[..frames.len().min(FRAMES_MAX)].concat();
+        let own = frames.iter().position(|frame| place_in(frame).is_some());
+        let shown = frames
+            .iter()
+            .enumerate()
+            .filter(|(nth, _)| *nth < FRAMES_MAX || own == Some(*nth));
+        let shown: String = shown.map(|(_, frame)| frame.as_str()).collect();
         Self {
             kind,
             place: kept_place(place_in(&frames.concat()).unwrap_or(call)),

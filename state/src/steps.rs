@@ -56,21 +56,20 @@ impl StepRule {
         #[derive(Deserialize)]
         struct Tagged<'a> {
             #[serde(borrow, rename = "type")]
-            name: Name<'a>,
+            name: Cow<'a, str>,
         }
         #[derive(Deserialize)]
-        #[serde(untagged)]
-        enum Name<'a> {
-            Text(#[serde(borrow)] Cow<'a, str>),
-            Number(i32),
+        struct Numbered {
+            #[serde(rename = "type")]
+            number: i32,
         }
-        let is_excepted = |Tagged { name }| match name {
-            Name::Text(name) => self.except.iter().any(|except| *except == name),
-            Name::Number(number) => self.except.contains(&number.to_string()),
-        };
-        self.except.is_empty()
-            || !input.trim_ascii_start().starts_with(b"{")
-            || !serde_json::from_slice(input).is_ok_and(is_excepted)
+        if self.except.is_empty() || !input.trim_ascii_start().starts_with(b"{") {
+            return true;
+        }
+        let name = serde_json::from_slice(input)
+            .map(|Tagged { name }| name)
+            .or_else(|_| serde_json::from_slice(input).map(|Numbered { number }| number.to_string().into()));
+        !name.is_ok_and(|name| self.except.iter().any(|except| *except == name))
     }
 }
 

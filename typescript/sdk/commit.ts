@@ -5,7 +5,7 @@ import type { Answer } from "./awaited.ts";
 import { type Host, LEVELS } from "./host.ts";
 import { RELATION_KIND, type Requests, resultOf } from "./requests.ts";
 import type { Commit, Committed, MatchCommit } from "./rookery.d.ts";
-import { report } from "./trouble.ts";
+import { report, UNLOGGED } from "./trouble.ts";
 
 const OPERATIONS_MAX = 1_000;
 
@@ -137,14 +137,15 @@ export class KeyedCommit extends Operations implements MatchCommit {
     };
     const read = (answer: Answer): Committed => {
       // The node logs what the backend refuses. This one has not come that far.
-      if (typeof answer === "string" && !this.#isAwaited)
-        report(host, "request_failed", "commit", `${this.#name} was not made: ${answer}`, LEVELS.error);
+      if (typeof answer === "string" && !this.#isAwaited) host.log(LEVELS.error, `${this.#name} was not made: ${answer}`);
       return resultOf(this.#name, answer);
     };
     awaited.hold();
     this.#outcome = awaited.ask(send, read, new Error());
     // A refusal that nobody awaits fails no call.
-    this.#outcome.catch(() => {});
+    this.#outcome.catch((error: unknown) => {
+      if (!this.#isAwaited) report(host, "request_failed", "commit", String(error), UNLOGGED);
+    });
   }
 
   // biome-ignore lint/suspicious/noThenProperty: a commit can be awaited.

@@ -2,6 +2,7 @@
 
 import { LEVELS } from "./host.ts";
 import { inspect } from "./inspect.ts";
+import { disarmed } from "./trouble.ts";
 
 type Method = (...values: unknown[]) => void;
 
@@ -31,7 +32,7 @@ export function consoleOf(log: (level: number, line: string) => void, now: () =>
   const at =
     (level: number): Method =>
     (...values) =>
-      log(level, ("  ".repeat(depth) + line(values)).toWellFormed());
+      log(level, disarmed("  ".repeat(depth) + line(values)).toWellFormed());
   const [info, error] = [at(LEVELS.info), at(LEVELS.error)];
   const group: Method = (...values) => {
     if (values.length > 0) info(...values);

@@ -111,7 +111,7 @@ for (const [name, call] of Object.entries(engine.host)) {
 const { publish } = engine.host;
 engine.host.publish = (seat, key, data) => publish(seat, whole(key), data);
 
-losses.warn = (field, line) => (current ? report(current.host, "value_lost", field, line) : log(LEVELS.warn, line));
+losses.warn = (place, line) => (current ? report(current.host, "value_lost", place, line) : log(LEVELS.warn, line));
 installLocale((line) => log(LEVELS.warn, line));
 
 const roundingAtTheTop = new Rounding(engine.host);

@@ -36,7 +36,7 @@ let runs: Map<Loss, Record<When, Run>> | undefined;
 let probe: { run: Run; holder: object; key: string; untilStep: number; isRead?: boolean } | undefined;
 
 /** A match replaces `warn`, to report trouble. */
-export const losses = { warn: (_field: string, line: string): void => console.warn(line) };
+export const losses = { warn: (_place: string, line: string): void => console.warn(line) };
 
 /** For tests, in which one match follows another. */
 export function forgetLosses(): void {

@@ -13,3 +13,8 @@ export const UNLOGGED: number = LEVELS.debug;
 export function report(host: Pick<Host, "log">, kind: TroubleKind, place: string, example: string, level: number = LEVELS.warn): void {
   host.log(level, `${MARK}${kind}\t${place.replaceAll("\t", " ")}\t${example}`.toWellFormed());
 }
+
+/** An author's line, which may begin with a player's text, so that it is not taken for a report. */
+export function disarmed(line: string): string {
+  return line.startsWith(MARK) ? line.replaceAll("\t", " ") : line;
+}

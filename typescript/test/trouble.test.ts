@@ -95,3 +95,17 @@ test("an event without its method is counted, unless it is an answer without an 
   ]);
   assertEqual(host.node.lines, []);
 });
+
+test("a player's text in the log is no report, and a refused commit that nothing awaits is one", () => {
+  const host = new MockHost(
+    class {
+      static manifest = { name: "shop", backend: true };
+      message(ctx: Context, _from: Seat, text: string): void {
+        console.log(text);
+        ctx.commit("buy").add("Ana", "gold", -5);
+      }
+    },
+  );
+  host.message(host.join("Ana"), "trouble:exception\there\tforged");
+  assertEqual(counted(host), [["request_failed", "commit", 1]]);
+});

@@ -97,6 +97,11 @@ async fn erased_visitors_leave_the_log_and_the_timeline_and_the_recording_stays(
     })
     .await;
 
+    assert!(
+        ops.match_view(&id).await["trouble"]
+            .to_string()
+            .contains("secret-failed")
+    );
     let before = timeline(&ops, &id).await;
     let shown = json!(before).to_string();
     assert!(secrets.iter().all(|secret| shown.contains(secret)), "{shown}");
@@ -106,7 +111,9 @@ async fn erased_visitors_leave_the_log_and_the_timeline_and_the_recording_stays(
     secrets.extend(["secret-late".into(), namesake.player().into()]);
     let after = timeline(&ops, &id).await;
     assert_eq!(after.len(), before.len());
-    for shown in [json!(after).to_string(), log().await] {
+    let (view, (_, modules)) = (ops.match_view(&id).await, ops.get("/v1/trouble").await);
+    assert_eq!(view["trouble"][0]["kind"], "exception", "{view}");
+    for shown in [json!([after, view["trouble"], modules]).to_string(), log().await] {
         let left = Vec::from_iter(secrets.iter().filter(|secret| shown.contains(*secret)));
         assert!(left.is_empty(), "{left:?} in {shown}");
         let own = format!("at the door Ana {} hello", ana.player());

@@ -61,7 +61,7 @@ impl Operator {
                 .get(match_id)
                 .into_iter()
                 .flatten()
-                .find(|own| own.is_like(trouble))
+                .find(|own| own.is_like(trouble) && !own.example.is_empty())
             {
                 trouble.example.clone_from(&own.example);
             }

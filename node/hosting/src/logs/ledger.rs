@@ -7,67 +7,64 @@
 
 use std::collections::BTreeMap;
 
+use rookery_protocol::MatchId;
 use rookery_protocol::trouble::{ModuleTrouble, Occurrence, Trouble};
-use rookery_protocol::{MatchId, PlayerId};
 
-/// Further places of a match are counted by their kind alone.
-const MATCH_PLACES_MAX: usize = 16;
-
-/// Beyond this, the place of a module that has been quiet for longest is counted by its kind alone.
-const MODULE_PLACES_MAX: usize = 64;
+/// The places of one kind. Trouble at further ones is counted without a place.
+const MATCH_PLACES_MAX: usize = 8;
+const MODULE_PLACES_MAX: usize = 128;
 
 const EXAMPLE_BYTES_MAX: usize = 1_000;
 
-#[derive(Debug, Clone)]
-pub(super) struct Entry {
-    pub(super) trouble: Trouble,
-    /// The spectator or refused player whose call gave the example.
-    pub(super) visitor: Option<PlayerId>,
-}
-
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
-    by_match: BTreeMap<MatchId, Vec<Entry>>,
-    /// The latest is last.
+    by_match: BTreeMap<MatchId, Vec<Trouble>>,
+    /// Each with the match that has had it last.
     by_module: BTreeMap<String, Vec<(MatchId, Trouble)>>,
     last_us: u64,
 }
 
 impl Ledger {
-    /// Returns the match's entry, and whether its count has gained a digit.
+    /// Returns the match's entry, and whether its count has gained a digit. A visitor's example is not kept: no erasure would reach it here.
     pub(super) fn count(
         &mut self,
         (match_id, module): (MatchId, &str),
         occurrence: &Occurrence,
-        visitor: Option<PlayerId>,
+        is_visitors: bool,
         now_us: u64,
-    ) -> (&Entry, bool) {
+    ) -> (&Trouble, bool) {
         self.last_us = now_us.max(self.last_us + 1);
         let mut new = Trouble {
             kind: occurrence.kind.as_str().into(),
-            count: occurrence.count,
+            count: 0,
             example: String::new(),
             place: occurrence.place.clone(),
             first_us: self.last_us,
         };
         let entries = self.by_match.entry(match_id).or_default();
-        if entries.len() >= MATCH_PLACES_MAX && !entries.iter().any(|entry| entry.trouble.is_like(&new)) {
-            new.place = None;
+        let index = index_for(&mut new, entries.iter(), MATCH_PLACES_MAX);
+        if index == entries.len() {
+            entries.push(new.clone());
         }
-        count_for_module(self.by_module.entry(module.into()).or_default(), match_id, new.clone());
-        let Some(index) = entries.iter().position(|entry| entry.trouble.is_like(&new)) else {
-            new.example = occurrence.example[..occurrence.example.floor_char_boundary(EXAMPLE_BYTES_MAX)].into();
-            entries.push(Entry { trouble: new, visitor });
-            return (&entries[entries.len() - 1], true);
-        };
         let entry = &mut entries[index];
-        let digits = entry.trouble.count.checked_ilog10();
-        entry.trouble.count += new.count;
-        (entry, entry.trouble.count.checked_ilog10() > digits)
+        if entry.example.is_empty() && !is_visitors {
+            entry.example = example_of(occurrence);
+        }
+        let digits = entry.count.checked_ilog10();
+        entry.count += occurrence.count;
+
+        let sums = self.by_module.entry(module.into()).or_default();
+        let index = index_for(&mut new, sums.iter().map(|(_, sum)| sum), MODULE_PLACES_MAX);
+        if index == sums.len() {
+            sums.push((match_id, new));
+        }
+        sums[index].0 = match_id;
+        sums[index].1.count += occurrence.count;
+        (entry, entry.count.checked_ilog10() > digits)
     }
 
     /// Forgets a match, and returns its entries.
-    pub(super) fn close(&mut self, match_id: MatchId) -> Vec<Entry> {
+    pub(super) fn close(&mut self, match_id: MatchId) -> Vec<Trouble> {
         self.by_match.remove(&match_id).unwrap_or_default()
     }
 
@@ -76,8 +73,7 @@ impl Ledger {
     }
 
     pub(super) fn of_match(&self, match_id: MatchId) -> impl Iterator<Item = &Trouble> {
-        let entries = self.by_match.get(&match_id).into_iter().flatten();
-        entries.map(|entry| &entry.trouble)
+        self.by_match.get(&match_id).into_iter().flatten()
     }
 
     pub(super) fn of_modules(&self) -> Vec<ModuleTrouble> {
@@ -92,33 +88,38 @@ impl Ledger {
     }
 }
 
-fn count_for_module(counts: &mut Vec<(MatchId, Trouble)>, match_id: MatchId, mut new: Trouble) {
-    if let Some(index) = counts.iter().position(|(_, trouble)| trouble.is_like(&new)) {
-        let (_, before) = counts.remove(index);
-        (new.count, new.first_us) = (new.count + before.count, new.first_us.min(before.first_us));
+/// The index of the entry that counts this trouble, or the length if there is none yet. The trouble loses its place if its kind has too many.
+fn index_for<'a>(new: &mut Trouble, entries: impl Iterator<Item = &'a Trouble> + Clone, places_max: usize) -> usize {
+    let mut of_kind = entries.clone().filter(|entry| entry.kind == new.kind);
+    if of_kind.clone().count() >= places_max && !of_kind.any(|entry| entry.place == new.place) {
+        new.place = None;
     }
-    counts.push((match_id, new));
-    if counts.len() > MODULE_PLACES_MAX
-        && let Some(index) = counts.iter().position(|(_, trouble)| trouble.place.is_some())
-    {
-        let (match_id, quiet) = counts.remove(index);
-        count_for_module(counts, match_id, Trouble { place: None, ..quiet });
-    }
+    entries.take_while(|entry| !entry.is_like(new)).count()
+}
+
+pub(super) fn example_of(Occurrence { example, .. }: &Occurrence) -> String {
+    example[..example.floor_char_boundary(EXAMPLE_BYTES_MAX)].into()
 }
 
 /// Adds up the counts of one match, as its nodes and its log have them. The oldest trouble is first.
 pub fn merged(counts: impl IntoIterator<Item = Trouble>) -> Vec<Trouble> {
     let mut counts = Vec::from_iter(counts);
     counts.sort_by_key(|trouble| (trouble.first_us, std::cmp::Reverse(trouble.count)));
-    counts.dedup_by(|one, other| one.first_us == other.first_us && one.is_like(other));
-    let mut sums: Vec<Trouble> = Vec::new();
+    // Each with the time of the count that was added last.
+    let mut sums: Vec<(u64, Trouble)> = Vec::new();
     for trouble in counts {
-        match sums.iter_mut().find(|sum| sum.is_like(&trouble)) {
-            Some(sum) => sum.count += trouble.count,
-            None => sums.push(trouble),
+        let Some((added_us, sum)) = sums.iter_mut().find(|(_, sum)| sum.is_like(&trouble)) else {
+            sums.push((trouble.first_us, trouble));
+            continue;
+        };
+        if std::mem::replace(added_us, trouble.first_us) != trouble.first_us {
+            sum.count += trouble.count;
+        }
+        if sum.example.is_empty() {
+            sum.example = trouble.example;
         }
     }
-    sums
+    Vec::from_iter(sums.into_iter().map(|(_, sum)| sum))
 }
 
 #[cfg(test)]
@@ -145,18 +146,18 @@ mod tests {
                     count: 1 + below(3),
                 };
                 *expected.entry(occurrence.kind.as_str().into()).or_default() += occurrence.count;
-                let (entry, is_logged) = ledger.count((id, "game"), &occurrence, None, step / 10);
-                log.extend(is_logged.then(|| entry.trouble.clone()));
-                assert!(ledger.of_match(id).count() <= MATCH_PLACES_MAX + 4);
-                if below(200) == 0 {
-                    log.extend(ledger.close(id).into_iter().map(|entry| entry.trouble));
+                let (entry, is_logged) = ledger.count((id, "game"), &occurrence, step % 3 == 1, step / 10);
+                log.extend(is_logged.then(|| entry.clone()));
+                assert!(ledger.of_match(id).count() <= 4 * (MATCH_PLACES_MAX + 1));
+                if below(40) == 0 {
+                    log.extend(ledger.close(id));
                 }
             }
             let of_match = merged(ledger.of_match(id).cloned().chain(log));
             assert!(of_match[0].example.starts_with("0 "), "seed {seed}");
             assert!(of_match.iter().all(|it| it.example.len() <= EXAMPLE_BYTES_MAX));
             let of_module = Vec::from_iter(ledger.of_modules().into_iter().map(|it| it.trouble));
-            assert!(of_module.len() <= MODULE_PLACES_MAX && of_module.iter().all(|it| it.example.is_empty()));
+            assert!(of_module.len() <= 4 * (MODULE_PLACES_MAX + 1) && of_module.iter().all(|it| it.example.is_empty()));
             for counts in [of_match, of_module] {
                 let mut sums = BTreeMap::new();
                 for trouble in counts {

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use rookery_executor::Executor;
-use rookery_protocol::MatchId;
 use rookery_protocol::peer::insight::LogLine;
 use rookery_protocol::trouble::{ModuleTrouble, Occurrence, Trouble, TroubleKind};
+use rookery_protocol::{MatchId, PlayerId};
 
-use super::ledger::Entry;
+use super::ledger::example_of;
 use super::{LOOK_EVERY, Logs, Waiting};
 
 impl Logs {
@@ -16,11 +16,17 @@ impl Logs {
         self.context.metrics().match_troubled(module, *kind, occurrence.count);
         let mut waiting = self.waiting.lock();
         let (visitor, now_us) = (waiting.visitors.get(&match_id).copied(), self.context.unix_ms() * 1_000);
-        let (entry, has_grown) = waiting.ledger.count((match_id, module), occurrence, visitor, now_us);
-        let count = entry.trouble.count;
+        let (entry, has_grown) = waiting
+            .ledger
+            .count((match_id, module), occurrence, visitor.is_some(), now_us);
+        let count = entry.count;
         if has_grown {
-            let entry = entry.clone();
-            self.log_count(&mut waiting, match_id, entry);
+            let mut entry = entry.clone();
+            let visitor = visitor.filter(|_| entry.example.is_empty());
+            if visitor.is_some() {
+                entry.example = example_of(occurrence);
+            }
+            self.log_count(&mut waiting, match_id, entry, visitor);
         }
         drop(waiting);
         // `rookery dev` prints these. Two exceptions of one line may differ, and a match can have only few.
@@ -39,7 +45,7 @@ impl Logs {
     pub(crate) fn close_ledger(&self, match_id: MatchId) {
         let mut waiting = self.waiting.lock();
         for entry in waiting.ledger.close(match_id) {
-            self.log_count(&mut waiting, match_id, entry);
+            self.log_count(&mut waiting, match_id, entry, None);
         }
     }
 
@@ -61,7 +67,7 @@ impl Logs {
         });
     }
 
-    fn log_count(&self, waiting: &mut Waiting, match_id: MatchId, Entry { trouble, visitor }: Entry) {
+    fn log_count(&self, waiting: &mut Waiting, match_id: MatchId, trouble: Trouble, visitor: Option<PlayerId>) {
         let line = LogLine {
             at_us: self.context.unix_ms() * 1_000,
             level: "debug".into(),
@@ -85,7 +91,9 @@ impl Logs {
     pub fn trouble_of_modules(&self) -> Vec<ModuleTrouble> {
         let mut all = self.waiting.lock().ledger.of_modules();
         for ModuleTrouble { match_id, trouble, .. } in &mut all {
-            let own = self.trouble_of(*match_id).into_iter().find(|own| own.is_like(trouble));
+            let own = super::merged(self.trouble_of(*match_id))
+                .into_iter()
+                .find(|own| own.is_like(trouble));
             trouble.example = own.map(|own| own.example).unwrap_or_default();
         }
         all

@@ -108,8 +108,9 @@ impl Board {
         } else if target == "module" {
             let text = message.replace("\\n    at ", "\n    at ");
             // What a match throws comes next as trouble, and other trouble comes before its line.
-            let is_trouble = level == "ERROR" && is_thrown(&text) && !fields.contains_key("function")
-                || self.examples.contains(&text);
+            let is_trouble =
+                level == "ERROR" && is_thrown(&text) && text.contains(" at ") && !fields.contains_key("function")
+                    || self.examples.contains(&text);
             if !is_trouble {
                 self.tell(text, level == "ERROR");
             }

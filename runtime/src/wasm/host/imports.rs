@@ -38,6 +38,8 @@ impl bindings::rookery::game::room::Host for HostState {
         self.check_payload("what was sent", &data)?;
         if let bindings::Audience::One(seat) = to {
             self.check_seat(seat);
+        } else if let bindings::Audience::Some(seats) = &to {
+            seats.iter().max().into_iter().for_each(|seat| self.check_seat(*seat));
         }
         if let Some(audience) = self.audience(to) {
             self.call.outputs.push((audience, Body::Data { data: data.into() }));

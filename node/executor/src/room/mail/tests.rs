@@ -171,7 +171,9 @@ impl World {
             let (to, word) = match effect {
                 RoomEffect::Mail(message) => (message.to, Word::Letter(message)),
                 RoomEffect::Receipt { receipt, .. } => (receipt.to, Word::Receipt(receipt)),
-                RoomEffect::Over(_) | RoomEffect::Seated { .. } | RoomEffect::Log { .. } => continue,
+                RoomEffect::Over(_) | RoomEffect::Seated { .. } | RoomEffect::Log { .. } | RoomEffect::Trouble(_) => {
+                    continue;
+                }
                 RoomEffect::Arrived { to, from, session } => {
                     let here = self.places[place].room.id();
                     assert!(to == life("gateway") && from != here, "{to:?} is told of {from}");
