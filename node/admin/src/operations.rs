@@ -641,6 +641,7 @@ impl Operations for Operator {
         let older = OlderNodes {
             without_backend: names(lacks_synced_state),
             without_join_gate: names(ignores_join_gate),
+            without_large_memory: names(rookery_cluster::facts::is_before_0_4),
         };
         let module = self.parts.matches.modules().publish_beside(publication, &older).await?;
         let manifest = module.manifest();

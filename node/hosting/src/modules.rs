@@ -80,6 +80,7 @@ pub struct OlderNodes {
     /// These have no synced state either.
     pub without_backend: Vec<String>,
     pub without_join_gate: Vec<String>,
+    pub without_large_memory: Vec<String>,
 }
 
 /// What a module is loaded for.
@@ -361,6 +362,7 @@ impl Modules {
         let older = OlderNodes {
             without_backend: older.to_vec(),
             without_join_gate: older.to_vec(),
+            without_large_memory: older.to_vec(),
         };
         self.publish_beside(publication, &older).await
     }
@@ -429,6 +431,11 @@ impl Modules {
             (module.has_join_gate(), "the gate `join`", &older.without_join_gate),
             (module.schema().is_some(), "synced state", &older.without_backend),
             (module.has_backend(), "a backend", &older.without_backend),
+            (
+                module.initial_memory_bytes() > 64 << 20,
+                "an initial memory above 64 MiB",
+                &older.without_large_memory,
+            ),
         ];
         if let Some((_, what, older)) = needs.iter().find(|(has_it, _, older)| *has_it && !older.is_empty()) {
             let reason = format!(

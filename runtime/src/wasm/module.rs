@@ -99,6 +99,9 @@ pub enum ModuleError {
     Manifest(Vec<String>),
 }
 
+/// An instance may have to copy most of its component's data (`rookery_component::initial_memory`).
+const COPY_US_PER_MIB: u64 = 2_000;
+
 impl Module {
     pub(super) fn compile(engine: &Engine, bytes: &[u8], digest: Digest) -> Result<Module, ModuleError> {
         let Imports { is_synced, has_backend } = imports(bytes)?;
@@ -121,9 +124,16 @@ impl Module {
         // A temporary instance. Whatever it does besides returning its manifest is discarded.
         let mut start = StartRecord::of_manifest(MatchId::from_u128(0), &Manifest::unknown(), digest, 0, 0);
         // An instance that is being made cannot give way to other matches.
-        start.limits.set_cpu_us(GIVE_WAY_AFTER.as_micros() as u64);
-        start.limits.memory_bytes = start.limits.memory_bytes.max(engine.match_memory_bytes());
-        let mut fresh = Instance::new(&template, None, HostPart::new(start), Use::Match).map_err(describe_error)?;
+        start
+            .limits
+            .set_cpu_us(GIVE_WAY_AFTER.as_micros() as u64 + (bytes.len() as u64 >> 20) * COPY_US_PER_MIB);
+        let mut fresh = Instance::new(&template, None, HostPart::new(start.clone()), Use::Match);
+        // Only a module that needs this node's limit gets it, so that all others describe themselves alike on every node.
+        if fresh.is_err() && engine.match_memory_bytes() > start.limits.memory_bytes {
+            start.limits.memory_bytes = engine.match_memory_bytes();
+            fresh = Instance::new(&template, None, HostPart::new(start), Use::Match);
+        }
+        let mut fresh = fresh.map_err(describe_error)?;
         let initial_memory_bytes = fresh.state().guard.memory_bytes();
         let capture = match layout {
             Ok(layout) => capture(&component, digest, &layout, &mut fresh)?,
