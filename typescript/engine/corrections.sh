@@ -41,6 +41,8 @@ statement 's|/\* test expression \*/|break_entry.scope_level = block_scope_level
 statement 's/int label_catch, label_catch2,/& first_scope = s->cur_func->scope_count,/'
 statement '{/push_scope\(s\); +\/\* catch variable/{N;s/.*/emit_label(s, label_catch); leave_scopes_since(s, first_scope); push_scope(s);/}}'
 statement 's/int saved_eval_ret_idx = 0;/& leave_scopes_since(s, first_scope);/'
+# A loop has a line of its own, which is all that `while (true) {}` has when its call is cut off.
+statement 's/^    case TOK_(WHILE|DO|FOR):$/& emit_source_loc(s);/'
 # A loop may have several labels.
 change quickjs.c 's/^    uint8_t is_regular_stmt : 1/&, is_before_label : 1/; s/^    be->is_regular_stmt = /&be->is_before_label = /'
 statement 's/fd->top_break->is_regular_stmt = 1;/& break_entry.is_before_label = is_label(s);/'

@@ -75,15 +75,20 @@ function showNodes(nodes: State["nodes"]): void {
   }
 }
 
+/** Whether the log was last scrolled to its end. Its height changes with the trouble beside it. */
+let isFollowing = true;
+
 function showLog(lines: State["board"]["lines"]): void {
   const log = find("#log");
-  const follows = log.scrollTop + log.clientHeight > log.scrollHeight - 20;
   const rows = lines.map(({ text, is_error, count }) => {
     const textContent = count > 1 ? `${text} (${count} times)` : text;
     return Object.assign(document.createElement("div"), { textContent, className: is_error ? "error" : "" });
   });
   log.replaceChildren(...rows);
-  if (follows) log.scrollTop = log.scrollHeight;
+  if (isFollowing) log.scrollTop = log.scrollHeight;
+  log.onscroll = () => {
+    isFollowing = log.scrollTop + log.clientHeight > log.scrollHeight - 20;
+  };
 }
 
 function show(next: State): void {

@@ -42,6 +42,23 @@ fn lines(backtrace: &[String]) -> Vec<&str> {
 }
 
 #[test]
+fn an_empty_loop_is_cut_off_at_its_own_line() {
+    let text = "export default class { static manifest = { name: 'a', cpuMs: 50 }; message(ctx, from, what) {
+        if (what === 'while') { ctx.setLabel({});
+          while (true) {} }
+        if (what === 'for') { ctx.setLabel({});
+          for (;;); }
+        ctx.setLabel({});
+        do {} while (true); } }";
+    for module in [module(text), super::compiled::interpreted(text)] {
+        for (what, line) in [("while", 3), ("for", 5), ("do", 7)] {
+            let said = started(&module, 1).run(what);
+            assert!(said.contains(&format!("match.ts:{line}:")), "{what}: {said}");
+        }
+    }
+}
+
+#[test]
 fn every_kind_of_failure_names_the_authors_lines() {
     let mut stage = started(&module(&text()), 1);
     for (what, message, frames) in [

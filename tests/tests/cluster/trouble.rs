@@ -141,7 +141,7 @@ async fn the_terminal_of_dev_names_each_mistake_and_follows_the_configuration() 
     call(&messages).await;
     dev.says("10 × input_misfit at input.type").await;
     dev.says("(match.ts:11").await;
-    for once in ["logged once", "boom"] {
+    for once in ["jupm", "boom"] {
         assert_eq!(dev.said.matches(once).count(), 1, "{}", dev.said);
     }
 

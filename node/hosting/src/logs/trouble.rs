@@ -29,8 +29,9 @@ impl Logs {
             self.log_count(&mut waiting, match_id, entry, visitor);
         }
         drop(waiting);
-        // `rookery dev` prints these. Two exceptions of one line may differ, and a match can have only few.
+        // `rookery dev` prints these. The first examples of a place may differ, and so may its exceptions, of which a match can have only few.
         if has_grown
+            || count < 10
             || matches!(
                 kind,
                 TroubleKind::Exception | TroubleKind::Budget | TroubleKind::SaveFailed

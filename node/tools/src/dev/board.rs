@@ -142,7 +142,11 @@ impl Board {
         let example = example.replace(|sign: char| sign.is_control() && sign != '\n', " ");
         self.examples.truncate(LINES_MAX);
         self.examples.push_front(example.clone());
-        self.tell(example, true);
+        // Here later examples are shown too.
+        self.tell(
+            example.split(". This is logged once").next().unwrap_or_default().into(),
+            true,
+        );
         let count = fields.get("count").and_then(Value::as_u64).unwrap_or(0);
         if count >= 10 && fields.get("has_grown") == Some(&Value::Bool(true)) {
             let at = if place.is_empty() { "" } else { " at " };

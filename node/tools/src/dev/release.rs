@@ -24,7 +24,13 @@ pub(super) fn release(
         let to = Some(digest.to_string());
         match client.post::<Upgraded>(&path, UpgradeRequest { to, force: false }) {
             Ok(_) => upgraded += 1,
-            Err(error) => tell(format!("match {} stays as it is: {error}", game_match.id), true),
+            Err(error) => tell(
+                format!(
+                    "match {} stays as it is: {error}\n  a new match gets this version",
+                    game_match.id
+                ),
+                true,
+            ),
         }
     }
     let took_ms = began.elapsed().as_millis();
