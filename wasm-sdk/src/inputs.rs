@@ -65,7 +65,7 @@ impl Context {
             self.warn(&format!(
                 "an input of seat {from} is dropped: {found}{expected}. This is logged once"
             ));
-        } else if cfg!(target_family = "wasm") {
+        } else if cfg!(target_arch = "wasm32") {
             // A node counts this line as trouble, and does not log it.
             let line = format!("an input of seat {from} is dropped: {}", shown(reason));
             self.log(crate::context::Level::Debug, &line);

@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use wasmparser::{ExternalKind, FuncType, TypeRef, ValType};
 
-use crate::PLACE;
 use crate::services::Service;
 use crate::survey::{Survey, can_cross};
+
+/// The entry that takes the window's address and size. Imports use the slots with which it was last called.
+pub const PLACE: u32 = 0;
 
 /// What an entry of the dispatcher does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -25,7 +25,7 @@ mod unwinding;
 #[cfg(test)]
 mod tests;
 
-pub use self::interface::Interface;
+pub use self::interface::{Interface, PLACE};
 pub use self::starter::{Instantiated, starter};
 use self::survey::Survey;
 pub use self::unfit::Unfit;
@@ -38,9 +38,6 @@ pub const IMPORT: &str = "package_import";
 
 /// The export of a rewritten module. It takes an entry and the address of the slots.
 pub const DISPATCHER: &str = "dispatch";
-
-/// The entry that takes the window's address and size. Imports use the slots with which it was last called.
-pub const PLACE: u32 = 0;
 
 /// What a window has behind its end. An access with a smaller offset is checked by its pointer alone, so that all fields of a struct share
 /// one check. `sdk/wasm-memory.ts` has the same number.

@@ -4,8 +4,8 @@ use std::fmt::{self, Display, Formatter};
 
 use serde::Serialize;
 
-use super::Plan;
 use super::figures::{DatabaseFigures, Figures};
+use super::plan::Plan;
 use super::search::Found;
 use super::trials::Trial;
 use super::verdict::{Resource, cpu_share, listed, percent};

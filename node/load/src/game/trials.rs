@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, ensure};
 use serde::Serialize;
 
-use super::Plan;
 use super::crowd::{Crowd, Tally};
 use super::figures::{Figures, Reading, owned_matches};
 use super::machine::{Machine, family_cpu_s};
+use super::plan::{Plan, Watched};
 use super::ramp::{Arrivals, EMPTYING_MAX, Occupancy, Progress, Ramp, has_leftovers};
 use super::samples::Samples;
 use super::search::Outcome;
@@ -230,7 +230,7 @@ impl<'p> Trials<'p> {
 
     fn read_with(&self, bots: Vec<Tally>) -> anyhow::Result<Reading> {
         let (at_s, machine) = (self.began.elapsed().as_secs_f64(), Machine::read());
-        let scrape = |node: &super::Watched| {
+        let scrape = |node: &Watched| {
             let text = (node.scrape)().with_context(|| format!("{} with {} bots", node.name, self.players))?;
             anyhow::Ok((node.name.clone(), Samples::parse(&text)))
         };
