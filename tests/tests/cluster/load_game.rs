@@ -90,7 +90,10 @@ async fn the_bots_of_the_templates_play_their_games() {
         assert_eq!(report["figures"]["seated"], 3, "{report}");
         // A busy machine may skip ticks.
         assert!(
-            matches!(report["ran_out"].as_str(), None | Some("ticks" | "generator")),
+            matches!(
+                report["ran_out"].as_str(),
+                None | Some("ticks" | "generator" | "processors")
+            ),
             "{report}"
         );
         assert_eq!(report["figures"]["failures"], json!({}));

@@ -25,7 +25,7 @@ pub(super) struct Outcomes {
 /// Fewer slow requests than this are chance, unless they are most of their kind: a percentile says little about a few.
 const SLOW_MIN: u64 = 3;
 
-/// A kind of which this share has failed since the run began is broken. Retries during a ramp stay below it.
+/// A kind of which this share has failed since the run began is broken. Retries during a ramp stay below it, and one failure is chance.
 const BROKEN_FROM: f64 = 0.9;
 
 impl Outcomes {
@@ -64,8 +64,9 @@ impl Requests {
         for tally in bots {
             ever.add_gain(&Self::default(), &tally.requests, &BTreeMap::new());
         }
-        ever.0
-            .retain(|kind, all| !self.0.contains_key(kind) && all.failed as f64 >= BROKEN_FROM * all.count as f64);
+        ever.0.retain(|kind, all| {
+            !self.0.contains_key(kind) && all.failed > 1 && all.failed as f64 >= BROKEN_FROM * all.count as f64
+        });
         let has_any = !ever.0.is_empty();
         self.0.extend(ever.0);
         has_any

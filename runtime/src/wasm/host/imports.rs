@@ -39,7 +39,10 @@ impl bindings::rookery::game::room::Host for HostState {
         if let bindings::Audience::One(seat) = to {
             self.check_seat(seat);
         } else if let bindings::Audience::Some(seats) = &to {
-            seats.iter().max().into_iter().for_each(|seat| self.check_seat(*seat));
+            let next_seat = self.part.next_seat;
+            if let Some(seat) = seats.iter().find(|seat| !(1..next_seat).contains(*seat)) {
+                self.check_seat(*seat);
+            }
         }
         if let Some(audience) = self.audience(to) {
             self.call.outputs.push((audience, Body::Data { data: data.into() }));

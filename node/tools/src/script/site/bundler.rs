@@ -44,7 +44,7 @@ pub struct Bundler {
     sign: String,
     /// Whether it is in `client/`, or its settings name that folder.
     knows_client: bool,
-    /// Whether it has a configuration file in `client/`, or one whose `root` names that folder.
+    /// Whether it has a configuration file in `client/`, or one whose `root` names that folder. One for Vitest alone does not count.
     is_rooted_in_client: bool,
     has_plugin: bool,
 }
@@ -98,6 +98,7 @@ impl Bundler {
             let sets_root = |line: &str| line.contains("root:") && names_client(line);
             let is_rooted_in_client = settings
                 .iter()
+                .filter(|text| !text.contains("test:") || commands.clone().next().is_some())
                 .any(|text| !folder.is_empty() || text.lines().any(sets_root));
             settings.extend(commands.map(str::to_owned));
             let is_listed = |list: &str| manifest[list].get(package).is_some();

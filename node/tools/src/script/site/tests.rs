@@ -96,6 +96,8 @@ fn a_page_that_works_without_the_projects_bundler_stays_ours() {
     // A bundler that is only there for tests must not hide the page's error.
     let for_tests = ("vite.config.ts", "alias: { '@rookery/client': '' }");
     assert_eq!(owner(OWN_PAGE, &[for_tests, ("client/main.ts", "= =")]), "rookery");
+    let of_vitest = ("client/vite.config.ts", "export default { test: {} }");
+    assert_eq!(owner(OWN_PAGE, &[of_vitest]), "rookery");
 }
 
 #[test]
