@@ -264,7 +264,8 @@ export class Runner {
     };
     const refusal = this.begin(() => this.game.load?.(this.ctx, this.setupOf(setup), given));
     // A `load` that awaits a request may read it later.
-    if (isIgnored && this.awaited.isIdle) return refusal ?? `version ${by} has a \`save\` of its own, so no field is restored: \`load\` must read \`saved.state\``;
+    if (isIgnored && this.awaited.isIdle)
+      return refusal ?? `version ${by} has a \`save\` of its own, so no field is restored: \`load\` must read \`saved.state\``;
     // The author's own `load` has made the state of what the earlier version saved.
     if (this.synced && !this.object) addDefaults(this.synced.tables.types[0], Reflect.get(this.game, "state"));
     return refusal ?? this.timeouts.misfit() ?? this.object?.misfit(this.ctx);

@@ -52,8 +52,9 @@ fn an_empty_loop_is_cut_off_at_its_own_line() {
         do {} while (true); } }";
     for module in [module(text), super::compiled::interpreted(text)] {
         for (what, line) in [("while", 3), ("for", 5), ("do", 7)] {
-            let said = started(&module, 1).run(what);
-            assert!(said.contains(&format!("match.ts:{line}:")), "{what}: {said}");
+            let mut stage = started(&module, 1);
+            stage.run(what);
+            assert_eq!(lines(&stage.failure().backtrace), [format!("message (match.ts:{line}")]);
         }
     }
 }
