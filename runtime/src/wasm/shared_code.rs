@@ -47,7 +47,7 @@ pub(super) struct SharedCode {
     examined: Memo<Examined>,
 }
 
-/// What is known of an offered module that has passed the checks of its code.
+/// The remembered facts about an offered module that has passed the checks of its code.
 #[derive(Debug)]
 struct Examined {
     code: CheckedCode,

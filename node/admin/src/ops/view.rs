@@ -277,7 +277,7 @@ pub struct MatchView {
     /// The latest calls of the match logic that were aborted, oldest first. The owner keeps them as long as it has the match.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<MatchFailure>,
-    /// What the match has dropped, swallowed or was cut off for, the oldest first. A list of matches leaves it out.
+    /// The match's trouble by kind and place, the oldest first. A list of matches leaves it out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub trouble: Vec<Trouble>,
     /// How much of its budgets the match uses. None if the match's owner could not be asked.

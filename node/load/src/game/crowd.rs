@@ -31,7 +31,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(60);
 const LEAVE_WITHIN: Duration = Duration::from_secs(5);
 const CHECK_EVERY: Duration = Duration::from_millis(50);
 
-/// What the bots of one process have met since its start; `typescript/load/tally.ts`, `seats.ts` and `requests.ts` explain the fields.
+/// The counts of one process of bots since its start; `typescript/load/tally.ts`, `seats.ts` and `requests.ts` explain the fields.
 #[derive(Debug, Clone, Default, Deserialize)]
 pub(super) struct Tally {
     pub(super) online: u32,

@@ -1,4 +1,4 @@
-//! What the bots' matches have dropped, swallowed or were cut off for in a trial, by the cluster's own counts (`GET /v1/trouble`). Pure.
+//! The trouble of the bots' matches in a trial, by the cluster's own counts (`GET /v1/trouble`). Pure.
 
 #![deny(clippy::disallowed_methods)]
 

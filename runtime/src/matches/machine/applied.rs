@@ -48,7 +48,7 @@ pub struct Applied {
     /// The state that [`Event::Save`] returned.
     pub saved: Option<Bytes>,
     pub log: Vec<(LogLevel, String)>,
-    /// What the event has dropped or swallowed, apart from a failed call.
+    /// The trouble of this event, apart from a failed call.
     pub trouble: Vec<Occurrence>,
 }
 

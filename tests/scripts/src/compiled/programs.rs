@@ -42,7 +42,7 @@ fn write(seed: u64, pattern: &str, depth: u32) -> String {
     writer.text
 }
 
-/// What the language allows at a place in a program.
+/// The constructs that JavaScript allows at a place in a program.
 #[derive(Clone, Default)]
 struct Place {
     is_async: bool,
