@@ -89,3 +89,22 @@ impl Requests {
         (!kinds.is_empty()).then(|| printable(&kinds.join(", ")))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_kind_from_before_the_measurement_is_broken_when_nine_tenths_and_at_least_two_have_failed() {
+        for (failed, count, is_broken) in [(1, 1, false), (2, 2, true), (8, 10, false), (9, 10, true)] {
+            let mut tally = Tally::default();
+            let outcomes = tally.requests.0.entry("channel.join".into()).or_default();
+            (outcomes.failed, outcomes.count) = (failed, count);
+            assert_eq!(
+                Requests::default().add_broken(&[tally]),
+                is_broken,
+                "{failed} of {count}"
+            );
+        }
+    }
+}

@@ -99,10 +99,10 @@ async fn failed_slow_and_unanswered_calls_count_although_the_bot_catches_them() 
         &["function.call game.fails failed", "function.failed"],
     );
     check(&calling("'refuses'", "1h").await, 0, &["no gold"]);
-    // The bot is online only when its join is answered, so this request precedes the measurement.
+    // A bot is online only when its join is answered, so this request precedes the measurement.
     let once = r#"await Promise.all([game.channel("nonsense").catch(() => {}), game.quick("game")]);"#;
-    let ran = play(&cluster, once, "--players 1 --slow 1h").await;
-    check(&ran, 1, &["1 of 1 × channel.join failed", "channel.invalid"]);
+    let ran = play(&cluster, once, "--players 2 --slow 1h").await;
+    check(&ran, 1, &["2 of 2 × channel.join failed", "channel.invalid"]);
 
     // Both kinds of call outlast the measurement. On a busy machine a slow one may count as unanswered.
     let (slow, never) = tokio::join!(calling("'waits', 'slow'", "1s"), calling("'waits', 'never'", "1s"));
