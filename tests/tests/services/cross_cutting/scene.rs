@@ -315,8 +315,14 @@ impl<'a> Scene<'a> {
     /// Ana finishes one match with her words and fails another. An operator opens its timeline on the node that will not erase her.
     async fn play_past_matches(&self) {
         let (ana, words) = (&self.ana, &self.words);
-        for (how, end) in [("finish", "match.ended"), ("fail", "match.failed")] {
-            let id = ana.client.create("game").await;
+        // A module's trouble has one example for each place, so the two scenes must not fail in the same module.
+        let failing = if self.variant == Variant::Plain {
+            "other"
+        } else {
+            "game"
+        };
+        for (module, how, end) in [("game", "finish", "match.ended"), (failing, "fail", "match.failed")] {
+            let id = ana.client.create(module).await;
             ana.must("match.join", json!({"match": id})).await;
             ana.client.send(&id, 1, json!({how: words})).await;
             ana.push(end, |_| true).await;
