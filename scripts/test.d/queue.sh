@@ -38,7 +38,7 @@ build() {
     fi
     if [ -n "${ROOKERY_BIN:-}" ] && [[ ${steps[*]} =~ ^(csharp|manual|world|lives)$ ]]; then
         [ "$ROOKERY_BIN" -ef "$bin/rookery" ] || cp --remove-destination "$ROOKERY_BIN" "$bin/rookery" || return
-    elif asked cluster measured slow upgrade earlier rebuilt guests types bench portable "${playing[@]}"; then
+    elif asked cluster measured slow upgrade earlier rebuilt guests types toolchains bench portable "${playing[@]}"; then
         echo 'building the server'
         cargo build --locked --quiet --bins -p rookery -p rookery-tests -p rookery-mesh-tests -p rookery-component -p rookery-features || return
         cp --remove-destination "$target"/debug/{rookery,mesh_node,baseline,machine,componentize} "$bin/" || return
