@@ -15,14 +15,44 @@ use layers::graph::Graph;
 use toml::Table;
 
 /// The crates below `node/`, from the ground up. Cargo refuses a circle; this order also refuses a first step towards one.
-const LAYERS: [&str; 19] = [
-    "boxed", "config", "base", "database", "store", "cluster", "executor", "hosting", "auth", "gateway", "session",
-    "backend", "services", "admin", "server", "load", "tools", "cli", "fuzzing",
+const LAYERS: [&str; 21] = [
+    "boxed",
+    "config",
+    "base",
+    "database",
+    "store",
+    "cluster",
+    "executor",
+    "hosting",
+    "auth",
+    "gateway",
+    "session",
+    "backend",
+    "services",
+    "certificates",
+    "releases",
+    "admin",
+    "server",
+    "load",
+    "tools",
+    "cli",
+    "fuzzing",
 ];
 
 /// The layers whose public async functions are `#[boxed]`. The executor and the gateway are on the path of a message.
-const BOXED: [&str; 10] = [
-    "database", "store", "cluster", "hosting", "auth", "session", "backend", "services", "admin", "server",
+const BOXED: [&str; 12] = [
+    "database",
+    "store",
+    "cluster",
+    "hosting",
+    "auth",
+    "session",
+    "backend",
+    "services",
+    "certificates",
+    "releases",
+    "admin",
+    "server",
 ];
 
 /// The most files that may import each other in a circle. A type and the few files that carry out its methods are one thing; more are a knot.

@@ -1,0 +1,1 @@
+//! Gets and renews TLS certificates by ACME.

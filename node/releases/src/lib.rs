@@ -1,0 +1,1 @@
+//! Numbered releases of a game: its modules, its page and its queues.
