@@ -687,6 +687,12 @@ metrics! {
         "outcome",
         HookOutcome::LABELS,
     );
+    pub page_cache_bytes: IntGauge = gauge("rookery_page_cache_bytes", "The size of the files of releases that this node keeps on its disk.");
+    pub page_fetched_bytes: IntCounter = counter("rookery_page_fetched_bytes_total", "Bytes of the pages of releases that this node read from the database.");
+    pub page_faults: IntCounter = counter(
+        "rookery_page_faults_total",
+        "Times that a part of a release's page could not be read from the database, could not be written to disk, or was damaged.",
+    );
     public_reads: IntCounterVec = counters_from(
         "rookery_public_reads_total",
         "Requests of `GET /v1/reads/NAME` within their rate, by what came of them. `cached` includes those that shared another's run.",
