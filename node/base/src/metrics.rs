@@ -875,6 +875,16 @@ impl Metrics {
             .inc_by(count);
     }
 
+    /// Removes the series of a queue that no longer exists.
+    pub fn forget_queue(&self, queue: &str) {
+        // An error means that the series is gone already.
+        let _ = self.tickets.remove_label_values(&[queue]);
+        let _ = self.ticket_wait_seconds.remove_label_values(&[queue]);
+        let _ = self.ticket_rtt_seconds.remove_label_values(&[queue]);
+        let _ = self.tickets_backfilled.remove_label_values(&[queue]);
+        let _ = self.backfills_failed.remove_label_values(&[queue]);
+    }
+
     /// The metrics of one queue. The first call creates their series.
     pub fn queue(&self, queue: &str) -> QueueMetrics {
         QueueMetrics {

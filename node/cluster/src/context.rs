@@ -2,16 +2,18 @@
 //!
 //! It is built before the parts, so everything in it exists when they start. It knows no matches or players and makes no decisions.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
+use futures_util::future::BoxFuture;
 use rookery_base::metrics::Metrics;
 use rookery_base::share::Shares;
-use rookery_config::{Config, Service};
+use rookery_config::{Config, GameSettings, Service};
 use rookery_gossip::Cluster;
 use rookery_protocol::NodeLife;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_store::Store;
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -26,17 +28,28 @@ pub struct ContextParts {
     pub shutdown: CancellationToken,
 }
 
+/// The part of a node that follows the active release.
+pub trait GameSettingsSource: Send + Sync {
+    /// Reads which release is active, and returns once [`NodeContext::set_game_settings`] has its settings. The read begins after
+    /// this call, and callers share it. Returns false if the store did not answer.
+    fn catch_up(self: Arc<Self>) -> BoxFuture<'static, bool>;
+}
+
 /// The shared facilities of a node.
 pub struct NodeContext {
     parts: ContextParts,
     started: Instant,
     shares: Arc<Shares>,
+    game_settings: watch::Sender<Arc<GameSettings>>,
+    game_settings_source: OnceLock<Weak<dyn GameSettingsSource>>,
 }
 
 impl NodeContext {
     pub fn new(parts: ContextParts) -> Self {
         Self {
             shares: Shares::new(&parts.config.limits, Arc::clone(&parts.metrics)),
+            game_settings: watch::Sender::new(Arc::new(GameSettings::of(&parts.config))),
+            game_settings_source: OnceLock::new(),
             parts,
             started: Instant::now(),
         }
@@ -49,6 +62,42 @@ impl NodeContext {
 
     pub fn config(&self) -> &Config {
         &self.parts.config
+    }
+
+    /// The game's settings in force: those of the active release, under this node's own.
+    pub fn game_settings(&self) -> Arc<GameSettings> {
+        Arc::clone(&self.game_settings.borrow())
+    }
+
+    /// Follows [`Self::game_settings`].
+    pub fn watch_game_settings(&self) -> watch::Receiver<Arc<GameSettings>> {
+        self.game_settings.subscribe()
+    }
+
+    /// Puts the settings of a release in force, except where this node has its own.
+    pub fn set_game_settings(&self, of_release: GameSettings) {
+        let new = Arc::new(of_release.under(self.config()));
+        self.game_settings.send_if_modified(|current| {
+            let differs = *current != new;
+            if differs {
+                *current = new;
+            }
+            differs
+        });
+    }
+
+    /// Sets the source that [`Self::catch_up_game_settings`] asks. Only the first call counts.
+    pub fn set_game_settings_source(&self, source: Weak<dyn GameSettingsSource>) {
+        self.game_settings_source.get_or_init(|| source);
+    }
+
+    /// Brings [`Self::game_settings`] up to date, since another node may have activated a release a moment ago. Returns false if the
+    /// store did not answer.
+    pub fn catch_up_game_settings(&self) -> BoxFuture<'static, bool> {
+        match self.game_settings_source.get().and_then(Weak::upgrade) {
+            Some(source) => source.catch_up(),
+            None => Box::pin(std::future::ready(true)),
+        }
     }
 
     pub fn store(&self) -> &Store {

@@ -5,6 +5,7 @@
 
 pub mod agreement;
 mod faults;
+mod game;
 mod key_source;
 mod outside;
 mod postgres_hosts;
@@ -37,6 +38,7 @@ use std::path::PathBuf;
 use rookery_protocol::{MatchId, NodeName};
 
 pub use faults::{Fault, Faults, Problem, Source};
+pub use game::{GameSettings, SettingChange, SplitSettings};
 pub use key_source::KeySource;
 pub use outside::{
     Endpoint, EndpointEvent, EndpointsSection, Headers, Hook, HookCheck, HooksSection, JobsSection, NODE_HEADERS,

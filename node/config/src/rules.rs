@@ -107,6 +107,10 @@ pub(super) fn check(config: &Config, faults: &mut Faults) {
     if config.queues.reserve.is_zero() {
         faults.rule("queues.reserve", "must be longer than 0");
     }
+    check_queues_and_worlds(config, faults);
+}
+
+pub(super) fn check_queues_and_worlds(config: &Config, faults: &mut Faults) {
     for (name, queue) in &config.queues.by_name {
         check_queue(&format!("queues.{name}"), queue, faults);
     }
@@ -396,12 +400,10 @@ fn page_fallback_fault(config: &Config) -> Option<String> {
     };
     // A folder that is missing has a fault of its own.
     let folder = dir.canonicalize().ok()?;
-    let is_public = |path: &str| path.split('/').all(|part| !part.is_empty() && !part.starts_with('.'));
     let is_served = |found: std::path::PathBuf| {
         found.is_file() && paths::relative(&folder, &found).is_some_and(|below| is_public(&below))
     };
-    let kind = file.rsplit_once('.').map(|(_, kind)| kind.to_ascii_lowercase());
-    let fault = if !matches!(kind.as_deref(), Some("html" | "htm")) {
+    let fault = if !is_html(file) {
         "is no HTML file".into()
     } else if !is_public(file)
         || !paths::below(&folder, file).is_some_and(|path| path.canonicalize().is_ok_and(is_served))
@@ -413,6 +415,16 @@ fn page_fallback_fault(config: &Config) -> Option<String> {
     Some(format!(
         "`{file}` {fault}; give its path within `node.page_dir`, such as index.html"
     ))
+}
+
+/// Whether a path within a page is served: no part of it is empty or hidden.
+pub(super) fn is_public(path: &str) -> bool {
+    path.split('/').all(|part| !part.is_empty() && !part.starts_with('.'))
+}
+
+pub(super) fn is_html(file: &str) -> bool {
+    let kind = file.rsplit_once('.').map(|(_, kind)| kind.to_ascii_lowercase());
+    matches!(kind.as_deref(), Some("html" | "htm"))
 }
 
 fn check_page_dir(config: &Config, faults: &mut Faults) {

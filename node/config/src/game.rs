@@ -1,0 +1,237 @@
+//! The settings that belong to a game and travel with its releases: queues, worlds, public reads, who creates matches, and the page's
+//! fallback. They are written and checked as in a node's file.
+//!
+//! Nothing that an operator grants is among them: no limit, namespace, endpoint, key or secret. No file that a key names is read here.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::path::Path;
+
+use toml::{Table, Value};
+
+use super::faults::{Faults, Source};
+use super::raw::Raw;
+use super::reads::PublicRead;
+use super::sections::Config;
+use super::setting::{Setting, child};
+use super::tables::{Create, Queue, World};
+use super::{known_keys, rules, text};
+
+/// The longest text of a release's settings.
+const TEXT_BYTES_MAX: usize = 256 << 10;
+
+/// The most queues of a release. Each has a lease, a worker and series of metrics.
+const QUEUES_MAX: usize = 256;
+
+/// The most zones in all worlds of a release. Each is a match that never ends.
+const ZONES_MAX: usize = 1_024;
+
+const PAGE_FALLBACK: &str = "node.page_fallback";
+
+/// The settings of a game: those of a release, or those in force on a node.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct GameSettings {
+    pub queues: BTreeMap<String, Queue>,
+    pub worlds: BTreeMap<String, World>,
+    pub reads: BTreeMap<String, PublicRead>,
+    /// The modules with `create = "server"`.
+    pub created_by_server: BTreeSet<String>,
+    /// `node.page_fallback`, without a leading `/` or `./`.
+    pub page_fallback: Option<String>,
+}
+
+/// A project's file of settings, divided into what a release carries and what stays behind.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct SplitSettings {
+    /// The text for the release. It has no other keys, and none of the file's comments.
+    pub text: String,
+    /// The result of parsing `text`.
+    pub settings: GameSettings,
+    /// The paths of the other keys, such as `endpoints.studio.url`.
+    pub not_shipped: Vec<String>,
+}
+
+/// A difference between two [`GameSettings`]. It names an entry, such as `queues.duel` or `modules.gems.create`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SettingChange {
+    Added(String),
+    Changed(String),
+    Removed(String),
+}
+
+impl GameSettings {
+    /// Parses and checks the settings of a release. A key that is not a game's is a fault.
+    pub fn parse(text: &str) -> Result<Self, Faults> {
+        let mut faults = Faults::default();
+        if text.len() > TEXT_BYTES_MAX {
+            let problem = format!("{} bytes are more than a release's {TEXT_BYTES_MAX}", text.len());
+            faults.rule("settings", problem);
+            return Err(faults);
+        }
+        let split = Self::split_text(text, &Source::File(None))?;
+        for key in &split.not_shipped {
+            faults.rule(key, "a release cannot set this; it belongs in the node's own file");
+        }
+        faults.is_empty().then_some(split.settings).ok_or(faults)
+    }
+
+    /// Reads a file that is written like a node's, and takes the game's settings from it. An unknown key is a fault in any section.
+    pub fn split(file: &Path) -> Result<SplitSettings, Faults> {
+        let source = Source::File(Some(file.to_owned()));
+        let text = text::read(file).map_err(|error| {
+            let mut faults = Faults::default();
+            faults.value(&source, "", error.to_string());
+            faults
+        })?;
+        let split = Self::split_text(&text, &source)?;
+        Self::parse(&split.text).map(|_| split)
+    }
+
+    /// The game's settings in a node's own configuration.
+    pub fn of(config: &Config) -> Self {
+        let modules = config.modules.by_name.iter();
+        let by_server = modules.filter(|(_, rules)| rules.create == Create::Server);
+        Self {
+            queues: config.queues.by_name.clone(),
+            worlds: config.worlds.by_name.clone(),
+            reads: config.reads.by_name.clone(),
+            created_by_server: by_server.map(|(name, _)| name.clone()).collect(),
+            page_fallback: config.page_fallback().map(str::to_owned),
+        }
+    }
+
+    /// The settings in force on a node with this configuration. Its own queue, world or read replaces the release's of that name whole.
+    #[must_use]
+    pub fn under(mut self, config: &Config) -> Self {
+        let own = Self::of(config);
+        self.queues.extend(own.queues);
+        self.worlds.extend(own.worlds);
+        self.reads.extend(own.reads);
+        self.created_by_server.extend(own.created_by_server);
+        self.page_fallback = own.page_fallback.or(self.page_fallback);
+        self
+    }
+
+    /// The entries that have no effect on a node, because its own configuration sets them differently.
+    pub fn overridden_by(&self, config: &Config) -> Vec<String> {
+        let changes = Self::of(config).changes_from(self).into_iter();
+        let changed = changes.filter_map(|change| match change {
+            SettingChange::Changed(entry) => Some(entry),
+            SettingChange::Added(_) | SettingChange::Removed(_) => None,
+        });
+        changed.collect()
+    }
+
+    /// What differs from earlier settings, in the order of the entries' names.
+    pub fn changes_from(&self, before: &Self) -> Vec<SettingChange> {
+        let (old, new) = (before.entries(), self.entries());
+        let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
+        let change = |name: &String| match (old.get(name), new.get(name)) {
+            (None, _) => Some(SettingChange::Added(name.clone())),
+            (_, None) => Some(SettingChange::Removed(name.clone())),
+            (old, new) => (old != new).then(|| SettingChange::Changed(name.clone())),
+        };
+        names.into_iter().filter_map(change).collect()
+    }
+
+    /// Each key that names a module to run, with its value: a name, or `name@digest`.
+    pub fn modules_used(&self) -> Vec<(String, &str)> {
+        let mut used = Vec::new();
+        for (name, queue) in &self.queues {
+            used.extend((queue.module.as_deref()).map(|module| (format!("queues.{name}.module"), module)));
+        }
+        for (name, read) in &self.reads {
+            used.extend((read.module.as_deref()).map(|module| (format!("reads.{name}.module"), module)));
+        }
+        for (world, rules) in &self.worlds {
+            for (name, zone) in &rules.zones {
+                used.push((format!("worlds.{world}.zones.{name}"), zone.module.as_str()));
+            }
+        }
+        used
+    }
+
+    fn entries(&self) -> BTreeMap<String, Option<Value>> {
+        let queues = (self.queues.iter()).map(|(name, queue)| (child("queues", name), queue.show()));
+        let worlds = (self.worlds.iter()).map(|(name, world)| (child("worlds", name), world.show()));
+        let reads = (self.reads.iter()).map(|(name, read)| (child("reads", name), read.show()));
+        let modules = (self.created_by_server.iter()).map(|name| (format!("modules.{name}.create"), None));
+        let page = (self.page_fallback.iter()).map(|file| (PAGE_FALLBACK.to_owned(), file.show()));
+        queues.chain(worlds).chain(reads).chain(modules).chain(page).collect()
+    }
+
+    fn split_text(text: &str, source: &Source) -> Result<SplitSettings, Faults> {
+        let mut faults = Faults::among(known_keys());
+        let raw = Raw::from_text(text, source, &mut faults);
+        let config = Config::read(raw, "", &mut faults).unwrap_or_default();
+        rules::check_queues_and_worlds(&config, &mut faults);
+        config.reads.check(&mut faults);
+        let settings = Self::of(&config);
+        settings.check_for_release(&mut faults);
+        if !faults.is_empty() {
+            return Err(faults);
+        }
+        let mut not_shipped = Vec::new();
+        let table = shipped(text.parse().expect("it was parsed above"), "", &mut not_shipped);
+        Ok(SplitSettings {
+            text: table.to_string(),
+            settings,
+            not_shipped,
+        })
+    }
+
+    fn check_for_release(&self, faults: &mut Faults) {
+        let zones = self.worlds.values().map(|world| world.zones.len()).sum();
+        for (key, what, count, most) in [
+            ("queues", "queues", self.queues.len(), QUEUES_MAX),
+            ("worlds", "zones", zones, ZONES_MAX),
+        ] {
+            if count > most {
+                faults.rule(key, format!("{count} {what} are more than a release's {most}"));
+            }
+        }
+        let Some(file) = &self.page_fallback else { return };
+        let fault = match (rules::is_html(file), rules::is_public(file)) {
+            (true, true) => return,
+            (false, _) => "is no HTML file",
+            (_, false) => "is not among the files that are served",
+        };
+        let problem = format!("`{file}` {fault}; give its path within the page's folder, such as index.html");
+        faults.rule(PAGE_FALLBACK, problem);
+    }
+}
+
+impl fmt::Display for SettingChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Added(entry) => write!(f, "{entry} added"),
+            Self::Changed(entry) => write!(f, "{entry} changed"),
+            Self::Removed(entry) => write!(f, "{entry} removed"),
+        }
+    }
+}
+
+/// Returns the game's keys of the table at the path `at`, and adds the paths of the rest to `others`.
+fn shipped(table: Table, at: &str, others: &mut Vec<String>) -> Table {
+    let mut kept = Table::new();
+    for (key, value) in table {
+        let path = child(at, &key);
+        let is_shipped = match path.split('.').collect::<Vec<_>>()[..] {
+            ["queues" | "worlds" | "reads", _] => value.is_table(),
+            ["modules", _, "create"] => true,
+            _ => path == PAGE_FALLBACK,
+        };
+        if is_shipped {
+            kept.insert(key, value);
+        } else if let Value::Table(below) = value {
+            let below = shipped(below, &path, others);
+            kept.extend((!below.is_empty()).then(|| (key, Value::Table(below))));
+        } else {
+            others.push(path);
+        }
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,105 @@
+use super::*;
+use crate::Sources;
+
+const GAME: &str = r#"
+[node]
+page_dir = "dist"
+page_fallback = "./index.html"
+[modules.gems]
+create = "server"
+namespace = "bank"
+[queues]
+reserve = "5s"
+# The password is hunter2.
+duel = { module = "gems", skill = { board = "rating", window = 100 } }
+[worlds.land.zones]
+mill = { module = "mill", params = { exits = ["square"], "größe" = 2 } }
+[reads.best]
+module = "gems"
+[endpoints.studio]
+url = "https://example.net/hunter2"
+secret_file = "missing"
+"#;
+
+fn in_file<T>(bytes: impl AsRef<[u8]>, read: impl FnOnce(&Path) -> T) -> T {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(file.path(), bytes).unwrap();
+    read(file.path())
+}
+
+fn keys(faults: &Faults) -> Vec<&str> {
+    faults.iter().map(|fault| fault.key.as_str()).collect()
+}
+
+#[test]
+fn only_the_keys_of_the_game_are_shipped_and_accepted() {
+    let split = in_file(GAME, GameSettings::split).unwrap();
+    assert!(!split.text.contains("hunter2") && !split.text.contains("bank"));
+    assert_eq!(GameSettings::parse(&split.text).unwrap(), split.settings);
+    assert_eq!(split.settings.entries().len(), 5);
+    assert_eq!(split.settings.modules_used().len(), 3);
+    assert_eq!(split.settings.page_fallback.as_deref(), Some("index.html"));
+    assert_eq!(keys(&GameSettings::parse(GAME).unwrap_err()), split.not_shipped);
+    let mut others = split.not_shipped.clone();
+    others.sort();
+    assert_eq!(
+        others.join(" "),
+        "endpoints.studio.secret_file endpoints.studio.url modules.gems.namespace node.page_dir queues.reserve"
+    );
+    assert_eq!(GameSettings::parse("").unwrap(), GameSettings::default());
+
+    let windows = format!("\u{feff}{}", GAME.replace('\n', "\r\n"));
+    let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for saved in [windows.into_bytes(), utf16] {
+        assert_eq!(in_file(saved, GameSettings::split).unwrap(), split);
+    }
+}
+
+#[test]
+fn faults_read_as_those_of_a_node() {
+    for text in [
+        "[queue.duel]\nmodule = 'gems'",
+        "[queues.Duel]\nmodlue = 'gems'\nteams = 3",
+        "[queues.duel]\nmodule = “gems”",
+        "[worlds.land]\nentry = 'mill'\n[reads.best]\ncache = '2d'",
+        "[modules.gems]\ncreate = 'nobody'",
+    ] {
+        in_file(text, |file| {
+            let sources = Sources {
+                file: Some(file.to_owned()),
+                ..Sources::default()
+            };
+            let of_node = Config::load(sources).unwrap_err();
+            assert_eq!(GameSettings::split(file).unwrap_err().to_string(), of_node.to_string());
+            assert_eq!(keys(&GameSettings::parse(text).unwrap_err()), keys(&of_node));
+        });
+    }
+}
+
+#[test]
+fn a_release_has_limits() {
+    let many = |at: &str, count: usize| -> String { (0..count).map(|n| format!("{at}.n{n}.module = 'a'\n")).collect() };
+    GameSettings::parse(&(many("queues", QUEUES_MAX) + &many("worlds.w.zones", ZONES_MAX))).unwrap();
+    for (text, key) in [
+        (many("queues", QUEUES_MAX + 1), "queues"),
+        (many("worlds.w.zones", ZONES_MAX + 1), "worlds"),
+        (" ".repeat(TEXT_BYTES_MAX + 1), "settings"),
+        ("node.page_fallback = '../a.html'".into(), PAGE_FALLBACK),
+        ("node.page_fallback = 'a.js'".into(), PAGE_FALLBACK),
+    ] {
+        assert_eq!(keys(&GameSettings::parse(&text).unwrap_err()), [key]);
+    }
+}
+
+#[test]
+fn an_entry_of_the_node_replaces_that_of_the_release_whole() {
+    let release = "[queues]\na = { module = 'm', teams = 2 }\nb = { module = 'm', expires = '1m' }\nc.module = 'm'";
+    let release = GameSettings::parse(release).unwrap();
+    let config = Config::of_text("[queues]\na.module = 'm'\nb.module = 'm'\nd.module = 'm'").unwrap();
+    assert_eq!(release.overridden_by(&config), ["queues.a"]);
+    let changes = release.changes_from(&GameSettings::of(&config));
+    let changes: Vec<String> = changes.iter().map(ToString::to_string).collect();
+    assert_eq!(changes, ["queues.a changed", "queues.c added", "queues.d removed"]);
+    let in_force = release.under(&config);
+    assert_eq!((in_force.queues.len(), in_force.queues["a"].teams), (4, 1));
+}
