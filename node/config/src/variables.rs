@@ -3,7 +3,12 @@
 //! if it is similar to a key there is a warning.
 
 /// Variables that commands read.
-const OF_COMMANDS: [&str; 3] = ["ROOKERY_OPS_TOKEN", "ROOKERY_LOG", rookery_platform::VARIABLE];
+const OF_COMMANDS: [&str; 4] = [
+    "ROOKERY_OPS_URL",
+    "ROOKERY_OPS_TOKEN",
+    "ROOKERY_LOG",
+    rookery_platform::VARIABLE,
+];
 
 /// How many typing errors a variable may have and still be taken for a key.
 const ERRORS_MAX: usize = 1;
@@ -103,6 +108,7 @@ mod tests {
             "ROOKERY_OPS_PORT",
             "ROOKERY_OPS_SERVICE_HOST",
             "ROOKERY_PEERS_PORT_7701_UDP_PORT",
+            "ROOKERY_OPS_URL",
             "ROOKERY_OPS_TOKEN",
             "ROOKERY_LOG",
             "ROOKERY_BIN",
