@@ -1,5 +1,5 @@
 //! How matches survive their owners: this node renews its lease, takes over matches of nodes whose lease has run out,
-//! and hands its own back when it stops. This is the driver. When the lease holds is decided in `owner::lease`, and who
+//! and hands its own back when it stops. This is the driver. When the lease holds is decided in `cluster::lease`, and who
 //! may take over what in the store's statements.
 //!
 //! Invariant: a match is taken over by one compare-and-swap in the store, under the next epoch, and only after its

@@ -7,7 +7,7 @@
 
 #![deny(clippy::disallowed_methods)]
 
-use rookery_executor::lease::RENEW_EVERY_MS;
+use rookery_cluster::lease::RENEW_EVERY_MS;
 use rookery_store::NodeRow;
 
 /// A node whose row was not renewed for this long counts as dead. If it is alive after all (two renewals failed), it

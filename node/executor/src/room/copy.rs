@@ -24,8 +24,8 @@ use super::failed_inputs::FailedInputs;
 use super::gateways::STREAMS_MAX;
 use super::watch::Upgraded;
 use super::{MatchEnd, Resumption, Room, RoomConfig, RoomEffect};
-use crate::save_schedule::SaveSchedule;
 use crate::stream::Stream;
+use rookery_ownership::save_schedule::SaveSchedule;
 
 /// A room as it was taken on its thread, to be encoded elsewhere. It shares its pages and outputs with the match.
 #[derive(Debug, Clone)]

@@ -1,4 +1,4 @@
-//! Renews this node's lease, tells its witnesses, and asks them to vouch for it while renewals fail. This is the driver of `owner::lease` and
+//! Renews this node's lease, tells its witnesses, and asks them to vouch for it while renewals fail. This is the driver of `cluster::lease` and
 //! of `rookery_ownership::quorum::Support`; both end in the fence.
 
 use std::sync::Arc;
@@ -8,9 +8,9 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use rookery_base::clock::boot_ms;
+use rookery_cluster::lease::{Effect, Input, Lease};
 use rookery_cluster::member::node_id;
 use rookery_executor::fence::Holds;
-use rookery_executor::lease::{Effect, Input, Lease};
 use rookery_ownership::quorum::Support;
 use rookery_protocol::NodeName;
 use rookery_protocol::peer::{self, PeerAnswer, PeerRequest};

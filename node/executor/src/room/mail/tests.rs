@@ -16,7 +16,7 @@ use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat, SessionId};
 
 use super::super::{Resumption, Room, RoomConfig, RoomEffect};
 use super::Absence;
-use crate::player_search::{Answer, PlayerLocation, PlayerSearch, Step};
+use rookery_cluster::player_search::{Answer, PlayerLocation, PlayerSearch, Step};
 use rookery_runtime::matches::event::EndReason;
 use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::{FORWARDED_FOR_MS, HostPart, StartRecord};

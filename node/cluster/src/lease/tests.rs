@@ -90,7 +90,7 @@ mod world {
     use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
     use super::super::*;
-    use crate::save_schedule::SaveSchedule;
+    use rookery_ownership::save_schedule::SaveSchedule;
 
     const SEEDS: u64 = 60;
     const NODES: usize = 3;
