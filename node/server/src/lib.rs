@@ -226,7 +226,7 @@ impl Node {
             cache_dir: Some(config.node.data_dir.join("modules")),
             shared_cache_dir: Some(config.engines_dir()),
         };
-        let engine = Engine::with_match_memory(caches, config.limits.match_memory.bytes())?;
+        let engine = Engine::with_branch_hints(caches, config.limits.match_memory.bytes(), config.node.branch_hints)?;
         let modules = Modules::new(engine, store.clone(), module_rules(&config), Arc::clone(&metrics));
         database::patiently(&config, &orders.end, || async {
             Ok(modules.add_missing_boards().await?)

@@ -78,8 +78,18 @@ impl Engine {
     /// Makes an engine for a node with this `limits.match_memory`. It compiles modules that begin with up to so much memory, or with up to
     /// the default if that is more.
     pub fn with_match_memory(config: EngineConfig, match_memory_bytes: u64) -> Result<Engine, EngineError> {
-        let wasmtime =
-            wasmtime::Engine::new(&settings()).map_err(|error| EngineError::Unsupported(format!("{error:#}")))?;
+        Self::with_branch_hints(config, match_memory_bytes, true)
+    }
+
+    /// Makes an engine that follows or ignores the branch hints of modules. Hints only move code aside, as compiled scripts ask for their
+    /// slow paths, so no result depends on them. The two kinds of engine share no cached code.
+    pub fn with_branch_hints(
+        config: EngineConfig,
+        match_memory_bytes: u64,
+        follows_hints: bool,
+    ) -> Result<Engine, EngineError> {
+        let wasmtime = wasmtime::Engine::new(settings().wasm_branch_hinting(follows_hints))
+            .map_err(|error| EngineError::Unsupported(format!("{error:#}")))?;
         let ticker = Ticker::start(wasmtime.weak()).map_err(EngineError::Thread)?;
         let cache = config.cache_dir.map(|dir| Cache::new(dir, &wasmtime));
         let shared_code = SharedCode::new(config.shared_cache_dir.map(|dir| Cache::new(dir, &wasmtime)));
@@ -165,8 +175,6 @@ fn settings() -> wasmtime::Config {
     // A script's initial memory has holes where its packages have theirs. Without an image of it, each match would copy the rest.
     config.memory_guaranteed_dense_image_size(SPARSE_IMAGE_BYTES_MAX as u64);
     config.memory_reservation(MEMORY_RESERVATION_BYTES);
-    // Hints only move code aside. Compiled scripts mark their slow paths so.
-    config.wasm_branch_hinting(true);
     config.cranelift_opt_level(wasmtime::OptLevel::Speed);
     config
 }

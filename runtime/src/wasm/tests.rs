@@ -319,6 +319,22 @@ fn code_that_belongs_to_another_user_is_not_loaded() {
 }
 
 #[test]
+fn an_engine_without_branch_hints_loads_no_code_that_was_compiled_with_them() {
+    let dir = tempfile::tempdir().unwrap();
+    let engine = |follows_hints| {
+        let config = EngineConfig {
+            cache_dir: Some(dir.path().join("code")),
+            ..EngineConfig::default()
+        };
+        Engine::with_branch_hints(config, 1 << 20, follows_hints).unwrap()
+    };
+    let digest = engine(true).compile(&Guest::new("plain").component()).unwrap().digest();
+    assert!(engine(true).has_compiled(digest));
+    assert!(!engine(false).has_compiled(digest));
+    assert!(!engine(false).wasmtime().get_wasm_branch_hinting());
+}
+
+#[test]
 fn a_directory_that_cannot_be_written_costs_only_the_cache() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let engine = Engine::new(EngineConfig {

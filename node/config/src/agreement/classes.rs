@@ -22,6 +22,7 @@ pub(super) const CLASSES: &[(&str, Class)] = &[
     ("node.demo_page", MayDiffer),
     ("node.playground", MayDiffer),
     ("node.page_dir", MayDiffer),
+    ("node.branch_hints", MayDiffer),
     ("node.page_fallback", MayDiffer),
     ("node.without", MayDiffer),
     ("cluster.name", MayDiffer),
