@@ -1,11 +1,12 @@
 //! Writes saved states into the store, in groups, in the order in which they come. No match waits for it. A state that
-//! could not be written is followed by a newer one. Images are written by `images`.
+//! could not be written is followed by a newer one. Images are written by `images`, and the time between saves by `run_time`.
 
 mod images;
+mod run_time;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use rookery_base::metrics::SaveOutcome;
 use rookery_cluster::context::NodeContext;
@@ -37,6 +38,8 @@ struct Progress {
     settled: Notify,
     /// The node stops, so images are written without pauses.
     is_hurried: watch::Sender<bool>,
+    /// The latest time until which a saved match has waited for a timer.
+    last_timer_unix_ms: AtomicU64,
 }
 
 #[derive(Debug)]
@@ -94,6 +97,11 @@ impl Saver {
         self.queue(&self.images, image)
     }
 
+    /// Keeps the store's idea of the matches' time current until a saved timer is due.
+    pub fn keep_time_until(&self, unix_ms: u64) {
+        self.progress.last_timer_unix_ms.fetch_max(unix_ms, Ordering::Relaxed);
+    }
+
     /// Lifts the limit on the rate of images, for a node that stops.
     pub fn hurry(&self) {
         self.progress.is_hurried.send_replace(true);
@@ -145,6 +153,7 @@ pub async fn run(
     tokio::select! {
         () = write_states(&writer, waiting.states, &waiting.progress) => {}
         () = images::run(&writer, waiting.images, &waiting.progress) => {}
+        () = run_time::run(&writer, &waiting.progress) => {}
     }
 }
 

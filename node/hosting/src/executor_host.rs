@@ -204,6 +204,10 @@ impl Callbacks for ExecutorHost {
         self.parts.saver.save_image(image)
     }
 
+    fn keep_time_until(&self, unix_ms: u64) {
+        self.parts.saver.keep_time_until(unix_ms);
+    }
+
     fn save_beside(&self, save: Save) {
         self.parts.saver.save_beside(save);
     }

@@ -299,12 +299,23 @@ impl Matches {
             why: Resumption::Restored,
             saved_by: saved.saved_by,
             state: saved.state,
-            part: part.resumed(row.incarnation as u32, self.context.unix_ms()),
+            part: self.restored_part(row, part).await?,
             streams: Vec::new(),
         };
         tracing::info!(target = %row.id, name = row.name, event = saved.event, incarnation = row.incarnation, "a match goes on from what was saved");
         self.put_on_thread(row, module.clone(), Origin::Saved(Box::new(restored)))
             .await
+    }
+
+    /// The saved part of a match as its next incarnation, with the clock at which its last owner stopped.
+    async fn restored_part(&self, row: &MatchRow, mut part: HostPart) -> Result<HostPart, Refusal> {
+        if part.quiet_until_unix_ms().is_some() {
+            let noted = self.context.store().ran_until(row.id).await;
+            if let Some(unix_ms) = noted.map_err(|error| unavailable(&error))? {
+                part.ran_until(unix_ms);
+            }
+        }
+        Ok(part.resumed(row.incarnation as u32, self.context.unix_ms()))
     }
 
     /// Puts a match on its thread. Nothing is sent before the match is released.

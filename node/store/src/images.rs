@@ -40,11 +40,13 @@ pub struct StoredImage {
 macro_rules! write_image {
     ($lock:literal) => {
         concat!(
-            "insert into images (match_id, epoch, event, saved_at, part, image)
-             select m.id, $2, $3, (select now_ms from clock), $4, $5 from matches m where m.id = $1 and m.epoch = $2 ",
+            "insert into images (match_id, epoch, event, saved_at, part, image, life)
+             select m.id, $2, $3, (select now_ms from clock), $4, $5, m.owner || '/' || m.owner_generation
+             from matches m where m.id = $1 and m.epoch = $2 ",
             $lock,
             " on conflict (match_id) do update set
-                 epoch = excluded.epoch, event = excluded.event, saved_at = excluded.saved_at, part = excluded.part, image = excluded.image
+                 epoch = excluded.epoch, event = excluded.event, saved_at = excluded.saved_at, part = excluded.part, image = excluded.image,
+                 life = excluded.life
              where (excluded.epoch, excluded.event) >= (images.epoch, images.event)
              returning match_id"
         )

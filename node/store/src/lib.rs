@@ -56,6 +56,7 @@ mod renames;
 mod rewrites;
 mod roll;
 mod roster;
+mod run_times;
 mod samples;
 mod sanctions;
 mod saves;

@@ -45,25 +45,26 @@ pub struct Saved {
 /// Each row `[id, epoch, incarnation, event, saved by, where its state begins in $2, its length, that of the part after it]`.
 /// The match's row is locked meanwhile.
 const WRITE: Sql = Sql {
-    sqlite: "insert into saves (match_id, epoch, incarnation, event, saved_by, state, part, saved_at)
+    sqlite: "insert into saves (match_id, epoch, incarnation, event, saved_by, state, part, saved_at, life)
              select m.id, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, substr($2, r.value ->> 5, r.value ->> 6),
-                 substr($2, (r.value ->> 5) + (r.value ->> 6), r.value ->> 7), (select now_ms from clock)
+                 substr($2, (r.value ->> 5) + (r.value ->> 6), r.value ->> 7), (select now_ms from clock),
+                 m.owner || '/' || m.owner_generation
              from json_each($1) as r join matches m on m.id = r.value ->> 0
              where m.epoch = r.value ->> 1
              on conflict (match_id) do update set
-                 epoch = excluded.epoch, incarnation = excluded.incarnation, event = excluded.event,
+                 epoch = excluded.epoch, incarnation = excluded.incarnation, event = excluded.event, life = excluded.life,
                  saved_by = excluded.saved_by, state = excluded.state, part = excluded.part, saved_at = excluded.saved_at
              where excluded.epoch > saves.epoch or (excluded.epoch = saves.epoch and excluded.event >= saves.event)
              returning match_id",
-    postgres: "insert into saves (match_id, epoch, incarnation, event, saved_by, state, part, saved_at)
+    postgres: "insert into saves (match_id, epoch, incarnation, event, saved_by, state, part, saved_at, life)
                select m.id, (r.v ->> 1)::bigint, (r.v ->> 2)::bigint, (r.v ->> 3)::bigint, r.v ->> 4,
                    substr($2, (r.v ->> 5)::int, (r.v ->> 6)::int), substr($2, (r.v ->> 5)::int + (r.v ->> 6)::int, (r.v ->> 7)::int),
-                   (select now_ms from clock)
+                   (select now_ms from clock), m.owner || '/' || m.owner_generation
                from (select v from jsonb_array_elements($1::jsonb) as a (v) order by v ->> 0) as r,
-                   lateral (select id, epoch from matches where id = r.v ->> 0 for share) as m
+                   lateral (select id, epoch, owner, owner_generation from matches where id = r.v ->> 0 for share) as m
                where m.epoch = (r.v ->> 1)::bigint
                on conflict (match_id) do update set
-                   epoch = excluded.epoch, incarnation = excluded.incarnation, event = excluded.event,
+                   epoch = excluded.epoch, incarnation = excluded.incarnation, event = excluded.event, life = excluded.life,
                    saved_by = excluded.saved_by, state = excluded.state, part = excluded.part, saved_at = excluded.saved_at
                where excluded.epoch > saves.epoch or (excluded.epoch = saves.epoch and excluded.event >= saves.event)
                returning match_id",

@@ -226,6 +226,18 @@ impl HostPart {
         }
     }
 
+    /// When the next timer is due, as a time of day, if the match has no ticks. Its clock may run until then without an event.
+    pub fn quiet_until_unix_ms(&self) -> Option<u64> {
+        let due_ms = self.next_timer_ms().filter(|_| self.next_tick_ms().is_none())?;
+        Some(self.start.unix_start_ms.saturating_add(due_ms))
+    }
+
+    /// Sets the clock of a saved match forward to the time of day until which it is known to have run, but not past its next timer.
+    pub fn ran_until(&mut self, unix_ms: u64) {
+        let unix_ms = unix_ms.min(self.quiet_until_unix_ms().unwrap_or(0));
+        self.now_ms = self.now_ms.max(unix_ms.saturating_sub(self.start.unix_start_ms));
+    }
+
     /// Continues the match on another node or as a new incarnation. The match's clock was paused meanwhile, so the
     /// start time is moved for the time of day to be right: `unix_now_ms` is the current time.
     pub fn resumed(mut self, incarnation: u32, unix_now_ms: u64) -> HostPart {

@@ -14,6 +14,7 @@ suite! {
     a_match_that_its_owner_does_not_run_is_begun_anew_once,
     the_newest_state_of_a_match_is_kept_and_an_older_epoch_is_refused,
     a_state_goes_with_its_match,
+    a_match_ran_as_long_as_the_life_that_saved_it_last,
     an_image_counts_until_a_newer_state_is_saved_or_its_match_ends,
     matches_that_never_began_go_to_another_owner,
     when_the_databases_clock_steps_nobody_loses_what_they_renew,
@@ -354,6 +355,31 @@ async fn a_state_goes_with_its_match(place: &Place) {
     tokio::time::sleep(Duration::from_millis(20)).await;
     store.sweep_matches(0, 10).await.unwrap();
     assert!(store.read_save(id).await.unwrap().is_none());
+}
+
+async fn a_match_ran_as_long_as_the_life_that_saved_it_last(place: &Place) {
+    let store = place.open().await;
+    let (a, b) = (life(&store, "a").await, life(&store, "b").await);
+    let id = run(&store, zone("w/1", &a)).await;
+    store.save_matches(&[save(id, 1, 1)]).await.unwrap();
+    assert_eq!(store.ran_until(id).await.unwrap(), None);
+    for (life, unix_ms) in [(&a, 100), (&a, 200), (&b, 150)] {
+        store.note_run_time(life, unix_ms).await.unwrap();
+    }
+    store.sweep_run_times().await.unwrap();
+    store.release_node(&a).await.unwrap();
+    let taken = store.take_over_unleased(&b, LONG_MS, 10).await.unwrap().remove(0);
+    assert_eq!(store.ran_until(id).await.unwrap(), Some(200));
+
+    let image = rookery_store::ImageSave {
+        id,
+        epoch: taken.configuration.epoch,
+        event: 2,
+        image: Bytes::from_static(b"image"),
+        part: Bytes::from_static(b"part"),
+    };
+    store.save_images(&[image]).await.unwrap();
+    assert_eq!(store.ran_until(id).await.unwrap(), Some(150));
 }
 
 async fn an_image_counts_until_a_newer_state_is_saved_or_its_match_ends(place: &Place) {

@@ -43,6 +43,8 @@ pub trait Callbacks: Send + Sync + 'static {
     fn save_image(&self, image: ImageToSave) -> bool;
     /// Writes a state of the same moment as an image, if there is room. No result comes.
     fn save_beside(&self, save: Save);
+    /// A match that is being saved may have no event before a timer that is due at this time.
+    fn keep_time_until(&self, _unix_ms: u64) {}
     /// Looks up the name that a match's mail is addressed to; the result comes by [`Executor::found`](super::Executor::found).
     fn find_match(&self, sender: MatchId, name: String);
     /// Sends a mail message. False if the target's node is not known yet. If there is no such match,

@@ -420,6 +420,11 @@ impl Worker {
         };
         let (match_id, epoch) = (owned.room.id(), owned.room.epoch());
         for effect in effects.drain(..) {
+            if matches!(effect, RoomEffect::Save(_) | RoomEffect::SaveImage(_))
+                && let Some(unix_ms) = owned.room.quiet_until_unix_ms()
+            {
+                self.callbacks.keep_time_until(unix_ms);
+            }
             match effect {
                 RoomEffect::Perform { id, effect } => owned.writes.push(id, effect),
                 // A node that stops may have two saves of a match under way, and cannot tell which one is in the store.

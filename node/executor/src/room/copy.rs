@@ -220,6 +220,11 @@ impl Room {
                 .filter_map(|(_, seated)| seated.player)
                 .map(|player| RoomEffect::Seated { player }),
         );
+        // A match that waits for a timer is saved again, since its time is kept by the node that saved it.
+        let saved_event = match game.part().quiet_until_unix_ms() {
+            Some(_) => 0,
+            None => state.saved_event,
+        };
         let mut room = Self {
             streams,
             failed_inputs,
@@ -228,7 +233,7 @@ impl Room {
             empty_since_ms: (game.part().human_count() == 0).then_some(now_ms),
             saving: config
                 .save_every_ms
-                .map(|every_ms| SaveSchedule::new(every_ms, state.saved_event)),
+                .map(|every_ms| SaveSchedule::new(every_ms, saved_event)),
             ..Self::new(game, config)
         };
         match state.over.clone() {

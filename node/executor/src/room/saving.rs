@@ -104,6 +104,11 @@ impl Room {
         mode.is_some_and(|mode| std::mem::take(&mut mode.is_health_changed))
     }
 
+    /// When the next timer of a match without ticks is due.
+    pub fn quiet_until_unix_ms(&self) -> Option<u64> {
+        self.game.part().quiet_until_unix_ms()
+    }
+
     /// The current save has ended.
     pub fn saved(&mut self, written: bool) {
         if let Some(saving) = &mut self.saving {

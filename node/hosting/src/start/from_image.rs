@@ -35,7 +35,7 @@ impl Matches {
         tracing::info!(target = %row.id, name = row.name, event = stored.event, incarnation = row.incarnation, "a match goes on from its stored image");
         let origin = Origin::Image {
             image: Box::new(image),
-            part: Box::new(part.resumed(row.incarnation as u32, self.context.unix_ms())),
+            part: Box::new(self.restored_part(row, part).await?),
         };
         self.put_on_thread(row, module, origin).await
     }

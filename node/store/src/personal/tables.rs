@@ -207,6 +207,7 @@ pub const TABLES: &[Table] = &[
     impersonal("write_losses"),
     impersonal("lineage"),
     impersonal("nodes"),
+    impersonal("run_times"),
     impersonal("operator_tokens"),
     impersonal("queue_waits"),
     impersonal("recordings_total"),
