@@ -1205,7 +1205,7 @@ export interface Pushes {
   "match.waiting": {
     /** The match's id. */
     match: string;
-    /** `owner`: the match's node is being replaced. `backup`: its backup is being replaced. `store`: the match's node is waiting for the database. */
+    /** `owner`: the match's node is being replaced. `backup`: its backup is being replaced. `store`: the match's node is waiting for the database. `parked`: the server is restarting, and the match continues after it. */
     why: string;
   };
   /** Push. Inputs up to `n` were applied, and their results are in the outputs up to `seq`. The client may discard those inputs. Sent before the next `match.data` to this client, and within 100 ms. */

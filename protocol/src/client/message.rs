@@ -173,7 +173,7 @@ pub enum ServerMessage {
         /// The match's id.
         target: MatchId,
         /// `owner`: the match's node is being replaced. `backup`: its backup is being replaced. `store`: the match's
-        /// node is waiting for the database.
+        /// node is waiting for the database. `parked`: the server is restarting, and the match continues after it.
         why: String,
     },
     /// Inputs up to `n` were applied, and their results are in the outputs up to `seq`. The client may discard those
