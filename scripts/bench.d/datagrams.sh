@@ -23,7 +23,8 @@ play_over_line() {
     ip netns exec "$near" taskset -c "$client_cores" "$binaries/datagrams" "$far" "$server" "$2" $round_trip_ms "$3" "$warmup" "$4" \
         >"$scratch/lines" || complaints=$((complaints + 1))
     [[ $1 != strangers ]] || ip netns exec "$far" curl -fsS http://127.0.0.1:7702/metrics |
-        awk -F '[" ]' '/^rookery_datagram_connections_total/ { printf "{\"%s\":%s}\n", $2, $4 }' >"$scratch/node.strangers.$round"
+        awk -F '[" ]' '/^rookery_datagram_connections_total/ { printf "{\"%s\":%s}\n", $2, $4 }
+            /^rookery_datagram_unused_connections_total/ { printf "{\"unused\":%s}\n", $2 }' >"$scratch/node.strangers.$round"
     stop_server
     while read -r line; do
         [[ -z ${ROOKERY_BENCH_VERBOSE:-} ]] || say "  $line"
@@ -66,7 +67,7 @@ line_tables() {
                 show "$unit") | $(relative datagrams strangers datagrams clean "$name") |"
         done <<<$'from an input to its frame, p50|input_p50_ms|ms\nfrom an input to its frame, p99|input_p99_ms|ms\nthe longest time between frames|gap_max_ms|ms'
         echo "| connections closed without a ticket, and turned away, in a round | — |" \
-            "$(figures node strangers no_ticket | median), $(figures node strangers turned_away | median) | — |"
+            "$(figures node strangers unused | median), $(figures node strangers turned_away | median) | — |"
         echo
     fi
     for name in lossy bad; do

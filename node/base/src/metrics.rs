@@ -274,10 +274,11 @@ metrics! {
     pub datagram_offers: IntCounter = counter("rookery_datagram_offers_total", "Tickets for datagrams that sessions were offered. Far more than opened connections mean that players cannot reach the UDP port.");
     pub datagram_connections: [IntCounter; 4] = counter_of_each(
         "rookery_datagram_connections_total",
-        "WebTransport connections: opened by a ticket, closed without one, turned away because too many had shown none, or expelled later for a flood or a damaged datagram.",
+        "WebTransport connections: opened by a ticket, refused for a missing or unknown one, turned away because too many had shown none, or expelled later for a flood or a damaged datagram.",
         "outcome",
         &["opened", "no_ticket", "turned_away", "expelled"],
     );
+    pub datagram_unused_connections: IntCounter = counter("rookery_datagram_unused_connections_total", "WebTransport connections that ended before they asked for a session. Firefox opens one beside each session; failed handshakes and port scans also count.");
     pub datagrams: [IntCounter; 2] = counter_of_each("rookery_datagrams_total", "Datagrams from and to clients.", "direction", DIRECTIONS);
     pub datagrams_lost: [IntCounter; 2] = counter_of_each(
         "rookery_datagrams_lost_total",

@@ -140,10 +140,12 @@ impl Listener {
         let Ok((connection, established)) = connecting.into_0rtt() else {
             return;
         };
+        let mut has_asked = false;
         let opening = async {
             established.await;
             let request = Request::read(connection.clone()).await;
             let request = request.inspect_err(|error| debug!(peer = %pending.peer, ?error, "no WebTransport"));
+            has_asked = request.is_ok();
             self.open(request.ok()?).await
         };
         let opened = tokio::select! {
@@ -155,7 +157,11 @@ impl Listener {
         drop(pending);
         let Some((link, session)) = opened else {
             connection.close(0_u8.into(), b"");
-            return self.counters.count(Outcome::NoTicket);
+            // Operators read `NoTicket` as a player at the wrong node, which Firefox's speculative connection is not.
+            return match has_asked {
+                true => self.counters.count(Outcome::NoTicket),
+                false => self.counters.unused.inc(),
+            };
         };
         self.counters.count(Outcome::Opened);
         link.run(session).await;

@@ -70,6 +70,7 @@ pub(super) fn datagrams(
         fallbacks: metrics.datagram_fallbacks.clone(),
         offers: metrics.datagram_offers.clone(),
         connections: metrics.datagram_connections.clone(),
+        unused: metrics.datagram_unused_connections.clone(),
     };
     let bound = socket.local_addr()?;
     let advertised = config.advertised_datagrams(bound);

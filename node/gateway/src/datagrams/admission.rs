@@ -1,7 +1,8 @@
 //! Tickets, and the room for connections that have shown none yet.
 //!
-//! Invariants: a ticket is redeemed at most once, and not after its time. Strangers cannot take a player's room: an address has a place for
-//! each ticket that was given to it, whatever the others do.
+//! Invariants: a ticket is redeemed at most once, and not after its time. Strangers cannot take a player's room: an address has two places for
+//! each ticket that was given to it, whatever the others do. One ends when the ticket is redeemed. The other lasts the ticket's whole time,
+//! because Firefox first opens a speculative connection, which it neither uses nor closes.
 //!
 //! Pure.
 
@@ -38,15 +39,16 @@ pub(super) enum Verdict {
 pub(super) struct Admission<T> {
     /// Hashed with a secret key, so the time of a look-up tells nothing about the tickets.
     tickets: HashMap<u128, (IpAddr, T)>,
-    /// All tickets of the last [`TICKET_LASTS`], with their ends.
-    issued: VecDeque<(Instant, u128)>,
+    /// All tickets of the last [`TICKET_LASTS`], with their ends and their addresses.
+    issued: VecDeque<(Instant, u128, IpAddr)>,
     addresses: BTreeMap<IpAddr, Address>,
     pending: usize,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Address {
-    tickets: usize,
+    /// The places that its tickets give it.
+    places: usize,
     pending: usize,
 }
 
@@ -66,9 +68,9 @@ impl<T> Admission<T> {
     pub(super) fn issue(&mut self, now: Instant, ticket: u128, peer: IpAddr, opens: T) -> Option<()> {
         self.expire(now);
         (self.issued.len() < TICKETS_MAX).then(|| {
-            self.issued.push_back((now + TICKET_LASTS, ticket));
+            self.issued.push_back((now + TICKET_LASTS, ticket, peer));
             self.tickets.insert(ticket, (peer, opens));
-            self.change(peer, |address| address.tickets += 1);
+            self.change(peer, |address| address.places += 2);
         })
     }
 
@@ -80,9 +82,9 @@ impl<T> Admission<T> {
     /// Decides about a new connection. `is_proven` says that its sender has received a packet at that address.
     pub(super) fn arrive(&mut self, now: Instant, peer: IpAddr, is_proven: bool) -> Verdict {
         self.expire(now);
-        let Address { tickets, pending } = *self.addresses.get(&network_of(peer)).unwrap_or(&Address::default());
+        let Address { places, pending } = *self.addresses.get(&network_of(peer)).unwrap_or(&Address::default());
         let has_room =
-            pending < tickets || (pending < tickets + STRANGERS_OF_ADDRESS_MAX && self.pending < STRANGERS_MAX);
+            pending < places || (pending < places + STRANGERS_OF_ADDRESS_MAX && self.pending < STRANGERS_MAX);
         if !has_room {
             Verdict::Refuse
         } else if !is_proven && self.pending >= UNPROVEN_MAX {
@@ -101,14 +103,15 @@ impl<T> Admission<T> {
     }
 
     fn expire(&mut self, now: Instant) {
-        while let Some((_, ticket)) = self.issued.pop_front_if(|(until, _)| *until <= now) {
+        while let Some((_, ticket, peer)) = self.issued.pop_front_if(|(until, ..)| *until <= now) {
+            self.change(peer, |address| address.places -= 1);
             self.remove(ticket);
         }
     }
 
     fn remove(&mut self, ticket: u128) -> Option<T> {
         let (peer, opens) = self.tickets.remove(&ticket)?;
-        self.change(peer, |address| address.tickets -= 1);
+        self.change(peer, |address| address.places -= 1);
         Some(opens)
     }
 

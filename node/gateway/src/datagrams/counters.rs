@@ -21,13 +21,15 @@ pub struct Counters {
     pub offers: IntCounter,
     /// `rookery_datagram_connections_total`, by [`Outcome`]
     pub connections: [IntCounter; 4],
+    /// `rookery_datagram_unused_connections_total`
+    pub unused: IntCounter,
 }
 
 /// What became of a connection.
 #[derive(Debug, Clone, Copy)]
 pub enum Outcome {
     Opened,
-    /// It showed no valid ticket in time.
+    /// It asked for a session without a valid ticket.
     NoTicket,
     /// Too many had shown none yet.
     TurnedAway,

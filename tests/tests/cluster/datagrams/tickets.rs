@@ -16,6 +16,8 @@ use url::Url;
 
 use super::*;
 
+const UNUSED: &str = "rookery_datagram_unused_connections_total";
+
 async fn asking(cluster: &TestCluster, node: usize) -> (Client, Value) {
     let address = cluster.node(node).client_address();
     let token = rookery_tests::harness::Account::guest(address).await.access_token;
@@ -80,7 +82,8 @@ async fn a_used_expired_or_foreign_ticket_opens_nothing() {
     assert_refused(&unused, &unused["ticket"]).await;
     sleep_until(expires_at).await;
     assert_refused(&late, &late["ticket"]).await;
-    metric_becomes(&cluster, 0, &connections("no_ticket"), 8.0).await;
+    metric_becomes(&cluster, 0, &connections("no_ticket"), 7.0).await;
+    metric_becomes(&cluster, 0, UNUSED, 1.0).await;
     assert_eq!(metric(&cluster, 0, &connections("opened")).await, 1.0);
 }
 
@@ -99,7 +102,8 @@ async fn strangers_are_few_and_soon_gone_and_keep_no_player_out() {
     );
     let strangers = join_all((0..100).map(|_| connect(&offer))).await;
     let strangers: Vec<_> = strangers.into_iter().flatten().collect();
-    assert_eq!(strangers.len(), 16);
+    // One more while the spare place of Ana's ticket lasts.
+    assert!((16..=17).contains(&strangers.len()), "{}", strangers.len());
 
     let game = Rookery::connect(format!("http://{}", cluster.node(0).client_address()));
     let game = game.datagrams(true).guest("Ben").await.unwrap();
@@ -107,7 +111,22 @@ async fn strangers_are_few_and_soon_gone_and_keep_no_player_out() {
     timeout(PATIENCE, join_all(strangers.iter().map(Connection::closed)))
         .await
         .unwrap();
-    assert!(metric(&cluster, 0, &connections("turned_away")).await >= 84.0);
+    assert!(metric(&cluster, 0, &connections("turned_away")).await >= 83.0);
+}
+
+/// Firefox 153 opens such a connection before each session. Here they are more than the places of strangers at one address.
+#[tokio::test(flavor = "multi_thread")]
+async fn speculative_connections_keep_no_player_out_and_do_not_count_as_wrong_tickets() {
+    const PLAYERS: u8 = 20;
+    let cluster = with_datagrams(1).start().await;
+    let mut players = Vec::new();
+    for _ in 0..PLAYERS {
+        let (client, offer) = asking(&cluster, 0).await;
+        let unused = connect(&offer).await.unwrap();
+        players.push((client, unused, show(&offer, &offer["ticket"]).await.unwrap()));
+    }
+    metric_becomes(&cluster, 0, UNUSED, PLAYERS.into()).await;
+    assert_eq!(metric(&cluster, 0, &connections("no_ticket")).await, 0.0);
 }
 
 /// A session whose frames the test numbers itself. It never answers, so the node's frames stay on the socket.

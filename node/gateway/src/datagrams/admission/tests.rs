@@ -43,8 +43,8 @@ fn players_get_in_while_strangers_have_all_their_places() {
     // A school: its sockets came by IPv4, and a socket of IPv6 reports its datagrams.
     (0..40).for_each(|ticket| admission.issue(now, ticket, ip(1), ticket).unwrap());
     let mapped = IpAddr::from(std::net::Ipv4Addr::from_bits(1).to_ipv6_mapped());
-    let admitted = (0..50).filter(|_| admission.arrive(now, mapped, true) == Verdict::Admit);
-    assert_eq!(admitted.count(), 40);
+    let admitted = (0..100).filter(|_| admission.arrive(now, mapped, true) == Verdict::Admit);
+    assert_eq!(admitted.count(), 80);
 }
 
 #[test]
