@@ -70,7 +70,8 @@ impl Backend {
             return Ok(());
         };
         // The matchmaker refuses an unknown queue.
-        let rules = self.context.config().queues.by_name.get(queue);
+        let settings = self.context.game_settings();
+        let rules = settings.queues.get(queue);
         let Some(reference) = rules.and_then(|rules| rules.module.as_ref()) else {
             return Ok(());
         };

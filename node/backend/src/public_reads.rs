@@ -1,4 +1,4 @@
-//! Public reads: `GET /v1/reads/NAME` on the client listener answers with the result of the function that the operator has configured.
+//! Public reads: `GET /v1/reads/NAME` on the client listener answers with the result of the function that the game's settings name.
 //!
 //! Anybody may ask, so each address has a rate, answers are cached, and equal requests share one run. All runs together have the share of
 //! one player, and so give way to players. That a run changes nothing is up to `functions.rs`.
@@ -20,6 +20,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use rookery_auth::{Rates, rate_limit_key};
 use rookery_base::metrics::{RateClass, ReadOutcome};
+use rookery_config::GameSettings;
 use rookery_protocol::client::JsonText;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::{Digest, PlayerId};
@@ -46,8 +47,15 @@ type Outcome = Result<Answer, Failure>;
 
 struct Routes {
     backend: Arc<Backend>,
-    by_name: BTreeMap<String, Arc<Read>>,
+    reads: Mutex<Reads>,
     rates: Rates<IpAddr>,
+}
+
+/// The reads that were asked for under these settings.
+#[derive(Default)]
+struct Reads {
+    settings: Arc<GameSettings>,
+    by_name: BTreeMap<String, Arc<Read>>,
 }
 
 struct Read {
@@ -68,27 +76,13 @@ struct Answers {
 
 /// The route, which the client listener merges into its own.
 pub fn routes(backend: &Arc<Backend>) -> Router {
-    let read = |(name, read): (&String, &rookery_config::PublicRead)| {
-        let read = Read {
-            backend: Arc::clone(backend),
-            module: read.module.clone()?,
-            function: read.function.as_ref().unwrap_or(name).clone(),
-            cache_for: read.cache,
-            missing: tokio::sync::Mutex::default(),
-            answers: Mutex::new(Answers {
-                cache: Cache::new(read.cache.as_millis() as u64, CACHE_BYTES_MAX),
-                running: HashMap::new(),
-            }),
-        };
-        Some((name.clone(), Arc::new(read)))
-    };
     let (config, refused) = (
         backend.context.config(),
         backend.context.metrics().rate_limited(RateClass::Reads),
     );
     let routes = Routes {
         backend: Arc::clone(backend),
-        by_name: config.reads.by_name.iter().filter_map(read).collect(),
+        reads: Mutex::default(),
         rates: Rates::new(config.limits.reads, "limits.reads", refused),
     };
     let wrong_method = async || {
@@ -123,6 +117,33 @@ async fn serve(State(routes): State<Arc<Routes>>, Path(name): Path<String>, requ
 }
 
 impl Routes {
+    /// The read of this name in the settings in force. It keeps its cache for as long as its own keys stay the same.
+    fn find(&self, name: &str) -> Option<Arc<Read>> {
+        let Reads { settings, by_name } = &mut *self.reads.lock();
+        let current = self.backend.context.game_settings();
+        if !Arc::ptr_eq(settings, &current) {
+            by_name.retain(|name, _| settings.reads.get(name) == current.reads.get(name));
+            *settings = current;
+        }
+        if let Some(read) = by_name.get(name) {
+            return Some(Arc::clone(read));
+        }
+        let rules = settings.reads.get(name)?;
+        let read = Arc::new(Read {
+            backend: Arc::clone(&self.backend),
+            module: rules.module.clone()?,
+            function: rules.function.as_deref().unwrap_or(name).to_owned(),
+            cache_for: rules.cache,
+            missing: tokio::sync::Mutex::default(),
+            answers: Mutex::new(Answers {
+                cache: Cache::new(rules.cache.as_millis() as u64, CACHE_BYTES_MAX),
+                running: HashMap::new(),
+            }),
+        });
+        by_name.insert(name.to_owned(), Arc::clone(&read));
+        Some(read)
+    }
+
     async fn read(&self, name: &str, query: &str) -> Result<(Response, ReadOutcome), Failure> {
         let unknown = || {
             failure(
@@ -131,7 +152,11 @@ impl Routes {
                 "there is no read of this name",
             )
         };
-        let read = self.by_name.get(name).ok_or_else(unknown)?;
+        let read = match self.find(name) {
+            Some(read) => read,
+            None if self.backend.context.catch_up_game_settings().await => self.find(name).ok_or_else(unknown)?,
+            None => return Err(busy()),
+        };
         if query.len() > QUERY_BYTES_MAX {
             let message = format!("the query has more than {QUERY_BYTES_MAX} bytes");
             return Err(failure(StatusCode::URI_TOO_LONG, ErrorCode::TooLarge, message));

@@ -18,7 +18,6 @@ use rookery_boxed::boxed;
 use rookery_cluster::distance::is_far;
 use rookery_cluster::facts::{self, FULL, Headroom, LOAD};
 use rookery_cluster::placement::{self, Candidate};
-use rookery_config::Create;
 use rookery_gossip::Member;
 use rookery_protocol::client::Payload;
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -80,8 +79,8 @@ impl Matches {
         code: Option<String>,
     ) -> Result<MatchId, Refusal> {
         let published = self.version_for_new(&request.module).await?;
-        let rules = self.context.config().modules.by_name.get(&published.manifest.name);
-        if rules.is_some_and(|rules| rules.create == Create::Server) {
+        let settings = self.context.game_settings();
+        if settings.created_by_server.contains(&published.manifest.name) {
             return Err(Refusal::new(
                 ErrorCode::Forbidden,
                 "only the server creates matches of this module",

@@ -191,7 +191,7 @@ impl Chat {
         let name = ChannelName::parse(channel).ok_or(SayError::Channel)?;
         let may = match &name {
             ChannelName::Room(_) => true,
-            ChannelName::World(world) => self.context.config().worlds.by_name.contains_key(world),
+            ChannelName::World(world) => self.context.game_settings().worlds.contains_key(world),
             ChannelName::Match(of) => *of == match_id,
             ChannelName::Dm(..) | ChannelName::Group(_) => false,
         };

@@ -139,9 +139,11 @@ impl SessionServices for Services {
                 let (service, backend) = (Arc::clone(&self.matchmaker), Arc::clone(&self.backend));
                 let held = session.held_matches();
                 session.run_in_background(id, |_, session| async move {
+                    let exists = service.check_queue(&request).await;
                     if service.lead_back(&session, id, &held, &request).await? {
                         return Ok(None);
                     }
+                    exists?;
                     backend.gate_ticket(&session, &mut request).await?;
                     service.request(session, id, request).await
                 });

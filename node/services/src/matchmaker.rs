@@ -8,16 +8,19 @@
 //! for one queue and claims the tickets. `formers` keeps the leases. `watch` reads the rows of the players here, and
 //! `notifications`* decides what their sessions are sent. `absent` and `seat` handle players who leave.
 //! `pool` adds ratings and blocks to tickets, and `regions`* says where they may play. `vacancies` and `backfill` are the two sides of
-//! sending players to a running match. `coming_back` finds what a player has already.
+//! sending players to a running match. `coming_back` finds what a player has already. `queues` follows the game's settings, and
+//! `closing` ends the tickets that a change leaves behind.
 
 mod absent;
 mod backfill;
+mod closing;
 mod coming_back;
 pub mod form;
 mod formers;
 pub mod notifications;
 mod pool;
 pub mod property;
+mod queues;
 pub mod regions;
 mod seat;
 pub mod vacancies;
@@ -25,7 +28,6 @@ pub mod view;
 mod watch;
 mod worker;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -36,7 +38,6 @@ use rookery_cluster::member::LocalMember;
 use rookery_cluster::peers::Peers;
 use rookery_config as config;
 use rookery_config::Timing;
-use rookery_gossip::Membership;
 use rookery_hosting::matches::Matches;
 use rookery_hosting::modules::unavailable;
 use rookery_protocol::client::{QueueMessage, QueueRequest, Region, RegionMessage, ServerMessage};
@@ -46,12 +47,13 @@ use rookery_protocol::{MatchId, PlayerId, TicketId};
 use rookery_session::Session;
 use rookery_session::listener::Listener;
 use rookery_session::registry::Sessions;
-use rookery_store::{NewTicket, NewTickets, PartyRow, QueueOutcome};
+use rookery_store::{NewTicket, NewTickets, PartyRow, QueueOutcome, TicketStatus};
 
 use self::form::{Rules, Skill};
 use self::formers::Formers;
 use self::notifications::Notifications;
 use self::property::{Properties, PropertyError, Query};
+use self::queues::Queues;
 use self::regions::{Position, RttRule};
 use self::vacancies::Announced;
 use self::view::{QueueView, QueuesView};
@@ -79,7 +81,7 @@ pub struct Matchmaker {
     peers: Peers,
     matches: Arc<Matches>,
     sessions: Arc<Sessions>,
-    queues: BTreeMap<String, Arc<Queue>>,
+    queues: Mutex<Queues>,
     formers: Formers,
     notifications: Mutex<Notifications>,
     changes: Changes,
@@ -89,8 +91,6 @@ pub struct Matchmaker {
     /// Players who closed their last session here, until that is written.
     absent: Mutex<Vec<PlayerId>>,
     announced: Mutex<Announced>,
-    /// Keep this node in the groups. If the mesh refuses that of tickets, changes are found by reading the rows periodically.
-    _groups: Vec<Membership>,
 }
 
 /// A configured queue.
@@ -141,13 +141,13 @@ impl Queue {
 
     /// The name of its lease: the holder forms its matches.
     fn lease(&self) -> String {
-        format!("queue/{}", self.name)
+        lease_of(&self.name)
     }
 }
 
 #[boxed]
 impl Matchmaker {
-    /// Starts the tasks that serve the configured queues; none if there is no queue.
+    /// Starts to serve the queues of the game's settings, and to follow their changes.
     pub fn start(parts: MatchmakerParts) -> Arc<Self> {
         let MatchmakerParts {
             context,
@@ -156,42 +156,22 @@ impl Matchmaker {
             matches,
             sessions,
         } = parts;
-        let configured = &context.config().queues.by_name;
-        let queues = configured
-            .iter()
-            .map(|(name, queue)| (name.clone(), Arc::new(Queue::of(&context, name, queue))));
-        let queues: BTreeMap<String, Arc<Queue>> = queues.collect();
-        let join = |group: &str| {
-            let joined = context.cluster().join(group);
-            joined.inspect_err(|error| tracing::warn!(%error, group, "news of queues will be missed or noticed late"))
-        };
-        let groups = [GROUP, vacancies::GROUP].into_iter().filter(|_| !queues.is_empty());
-        let groups = groups.flat_map(join).collect();
         let matchmaker = Arc::new(Self {
             context,
             member,
             peers,
             matches,
             sessions,
-            queues,
+            queues: Mutex::default(),
             formers: Formers::default(),
             notifications: Mutex::default(),
             changes: Changes::default(),
             used_tickets: Mutex::default(),
             absent: Mutex::default(),
             announced: Mutex::default(),
-            _groups: groups,
         });
-        if !matchmaker.queues.is_empty() {
-            let context = &matchmaker.context;
-            context.spawn(Arc::clone(&matchmaker).follow_pulse());
-            context.spawn(Arc::clone(&matchmaker).keep_leases());
-            context.spawn(Arc::clone(&matchmaker).watch());
-            context.spawn(Arc::clone(&matchmaker).announce_vacancies());
-            for queue in matchmaker.queues.values() {
-                context.spawn(Arc::clone(&matchmaker).serve_queue(Arc::clone(queue)));
-            }
-        }
+        matchmaker.apply_settings();
+        matchmaker.context.spawn(Arc::clone(&matchmaker).follow_settings());
         matchmaker
     }
 
@@ -209,7 +189,7 @@ impl Matchmaker {
 
     /// A session was opened here: it is sent the state of its player's tickets.
     pub fn session_opened(&self, session: &Session) {
-        if !self.queues.is_empty() {
+        if self.is_serving() {
             self.notifications().opened(session.player(), session.id());
             self.changes.add([session.player()]);
         }
@@ -218,7 +198,7 @@ impl Matchmaker {
     /// A session's socket is closed. Its player's tickets keep waiting. If the
     /// client has closed the session, they are not matched until the player is back.
     pub fn session_closed(self: &Arc<Self>, session: &Session) {
-        if !self.queues.is_empty() {
+        if self.is_serving() {
             self.notifications().closed(session.player(), session.id());
             if session.outbox().is_closed_by_client() || session.outbox().is_closed_by_operator() {
                 self.mark_absent(session.player());
@@ -228,7 +208,7 @@ impl Matchmaker {
 
     /// A player took a seat in a match here. If the match was formed with their ticket, the ticket is deleted.
     pub fn seated(&self, player: PlayerId, match_id: MatchId) {
-        if !self.queues.is_empty() && self.notifications().seated(player, match_id) {
+        if self.is_serving() && self.notifications().seated(player, match_id) {
             self.used_tickets().push((player, match_id));
             self.changes.add([player]);
         }
@@ -244,7 +224,7 @@ impl Matchmaker {
 
     /// Announces to all nodes, this one included, that the tickets of these players changed.
     pub fn announce(&self, players: &[PlayerId]) {
-        if self.queues.is_empty() {
+        if !self.is_serving() {
             return;
         }
         self.reread(players);
@@ -341,14 +321,12 @@ impl Matchmaker {
     }
 
     async fn enter(&self, session: &Arc<Session>, fields: JoinFields) -> Result<Entered, Refusal> {
-        let Some(queue) = self.queues.get(&fields.queue) else {
-            return Err(Refusal::new(
-                ErrorCode::QueueUnknown,
-                format!("no queue is called {}", fields.queue),
-            ));
-        };
+        let queue = &self
+            .queue(&fields.queue)
+            .ok_or_else(|| queues::unknown(&fields.queue))?;
         queue.check(&fields)?;
-        let published = self.matches.modules().resolve(&queue.module).await?;
+        // The version that came with the queue may not be compiled yet. The ticket then waits for it.
+        let published = self.matches.modules().resolve_newest(&queue.module).await?;
         if (published.manifest.max_players as usize) < queue.rules.max_players {
             let message = format!("matches of {} take fewer players than the queue forms", queue.module);
             return Err(
@@ -456,9 +434,18 @@ impl Matchmaker {
         Ok(ServerMessage::Queue(QueueMessage::Left { ticket }))
     }
 
-    async fn status(&self, player: PlayerId, ticket: &str) -> Result<ServerMessage, Refusal> {
+    async fn status(self: &Arc<Self>, player: PlayerId, ticket: &str) -> Result<ServerMessage, Refusal> {
         let ticket: TicketId = ticket.parse().map_err(|_| no_ticket())?;
-        let row = self.context.store().read_ticket(ticket, player).await;
+        let mut row = self.context.store().read_ticket(ticket, player).await;
+        // All nodes may have stopped before they had closed a removed queue. Clients ask for their tickets when they reconnect.
+        if let Ok(Some(found)) = &row
+            && found.standing == TicketStatus::Waiting
+            && self.queue(&found.queue).is_none()
+        {
+            let ended = self.end_tickets_of_removed(&found.queue).await;
+            ended.map_err(|error| unavailable(&error))?;
+            row = self.context.store().read_ticket(ticket, player).await;
+        }
         let row = row.map_err(|error| unavailable(&error))?.ok_or_else(no_ticket)?;
         Ok(ServerMessage::Queue(notifications::state_of(&row)))
     }
@@ -475,17 +462,18 @@ impl Matchmaker {
     /// # Errors
     /// `unavailable`.
     pub async fn view(&self) -> Result<QueuesView, Refusal> {
+        self.context.catch_up_game_settings().await;
         let depths = self.context.store().queue_depths().await;
         let depths = depths.map_err(|error| unavailable(&error))?;
         let mut queues = Vec::new();
-        for queue in self.queues.values() {
-            let lease = self.context.store().read_lease(&queue.lease()).await;
+        for name in self.context.game_settings().queues.keys() {
+            let lease = self.context.store().read_lease(&lease_of(name)).await;
             let holder = lease
                 .map_err(|error| unavailable(&error))?
                 .and_then(|lease| lease.holder);
-            let depth = depths.iter().find(|depth| depth.queue == queue.name);
+            let depth = depths.iter().find(|depth| depth.queue == *name);
             queues.push(QueueView {
-                queue: queue.name.clone(),
+                queue: name.clone(),
                 waiting: depth.map_or(0, |depth| depth.waiting),
                 oldest_ms: depth.map_or(0, |depth| depth.oldest_ms),
                 former: holder.map(|holder| holder.name.to_string()),
@@ -549,6 +537,10 @@ impl Queue {
         }
         Ok(party)
     }
+}
+
+fn lease_of(queue: &str) -> String {
+    format!("queue/{queue}")
 }
 
 fn no_ticket() -> Refusal {

@@ -1,9 +1,9 @@
 //! Worlds: configured sets of zones that should always run, and how players enter them. A zone is a match of kind `zone` with the name
 //! `<world>/<zone>`. A client that knows that name, or the match's id, may join it like any other match.
 //!
-//! Every node answers for all worlds in its configuration, from the zones' rows and the answers of their owners (`overview`*). An answer is
+//! Every node answers for all worlds in the game's settings, from the zones' rows and the answers of their owners (`overview`*). An answer is
 //! at most [`CACHED_FOR`] old. The leader places missing zones and moves zones between nodes (`placement`*, `task`). It goes by its own
-//! configuration, so all nodes should have the same.
+//! settings, so all nodes should have the same. A change of the settings never ends a zone.
 //!
 //! Not here: the zones of a dead node, which continue elsewhere from their
 //! saved state like every stored match; and transfers of players between zones.
@@ -26,6 +26,7 @@ use rookery_cluster::context::NodeContext;
 use rookery_cluster::leader::Leader;
 use rookery_cluster::member::node_id;
 use rookery_cluster::peers::Peers;
+use rookery_config::GameSettings;
 use rookery_gossip::MemberState;
 use rookery_hosting::matches::Matches;
 use rookery_hosting::modules::unavailable;
@@ -38,7 +39,6 @@ use rookery_session::link::{JoinOptions, SeatRequest};
 use rookery_session::listener::Listener;
 use rookery_store::ZoneRow;
 use tokio::sync::Notify;
-use tracing::warn;
 
 use self::overview::{OwnerReport, WorldOverview};
 use self::view::{WorldView, WorldsView, ZoneView};
@@ -51,6 +51,10 @@ const ASK_WITHIN: Duration = Duration::from_secs(1);
 
 /// The pause after which a client should try again to enter a world that is not online.
 const RETRY_MS: u64 = 1_000;
+
+/// For how long after a change of the worlds a player waits for missing zones, instead of being refused; and how often they are looked for.
+const PLACED_WITHIN: Duration = Duration::from_secs(5);
+const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// The most zones in one request of another node.
 const ASKED_MAX: usize = 4_096;
@@ -66,15 +70,24 @@ struct LeaderReport {
 /// The state of all worlds at a time.
 struct Snapshot {
     at: Instant,
+    settings: Arc<GameSettings>,
     worlds: Arc<Vec<WorldOverview>>,
 }
 
-/// The worlds of this node's configuration.
+/// The settings in force, and when their worlds last changed while the node ran.
+#[derive(Clone)]
+struct Wanted {
+    settings: Arc<GameSettings>,
+    changed_at: Option<Instant>,
+}
+
+/// The worlds of the game's settings.
 pub struct Worlds {
     context: Arc<NodeContext>,
     peers: Peers,
     matches: Arc<Matches>,
     leader: Arc<Leader>,
+    wanted: Mutex<Wanted>,
     /// One caller at a time renews it. The others wait for the result.
     snapshot: tokio::sync::Mutex<Option<Snapshot>>,
     report: Mutex<LeaderReport>,
@@ -90,18 +103,15 @@ impl Worlds {
             peers: peers.clone(),
             matches: Arc::clone(matches),
             leader: Arc::clone(leader),
+            wanted: Mutex::new(Wanted {
+                settings: context.game_settings(),
+                changed_at: None,
+            }),
             snapshot: tokio::sync::Mutex::new(None),
             report: Mutex::default(),
             wake: Notify::new(),
         });
-        for (world, configured) in &context.config().worlds.by_name {
-            for zone in configured.strangers() {
-                warn!(world, zone, "neighbours name a zone that this world does not have");
-            }
-        }
-        if !context.config().worlds.by_name.is_empty() {
-            context.spawn(task::run(Arc::clone(&worlds)));
-        }
+        context.spawn(task::run(Arc::clone(&worlds)));
         worlds
     }
 
@@ -136,7 +146,13 @@ impl Worlds {
         zone: Option<String>,
         ctx: Payload,
     ) -> Result<(), Refusal> {
-        let Some(rules) = self.context.config().worlds.by_name.get(world) else {
+        let is_known = (self.context.game_settings().worlds.get(world))
+            .is_some_and(|rules| zone.as_ref().is_none_or(|zone| rules.zones.contains_key(zone)));
+        if !is_known && !self.context.catch_up_game_settings().await {
+            return Err(Refusal::new(ErrorCode::Unavailable, "the worlds cannot be read now"));
+        }
+        let settings = self.context.game_settings();
+        let Some(rules) = settings.worlds.get(world) else {
             return Err(Refusal::new(
                 ErrorCode::WorldNotFound,
                 format!("there is no world {world}"),
@@ -192,18 +208,36 @@ impl Worlds {
         hub.join(&match_id.to_string(), ask).await
     }
 
-    /// The state of a world that is online. If the cached state says that it is not, it is read again.
+    /// The state of a world that is online. If the cached state says that it is not, it is read again. Zones that a release has just
+    /// added are waited for.
     async fn online(&self, world: &str) -> Result<WorldOverview, Refusal> {
-        let mut why = "it is not known yet".to_owned();
-        for age in [CACHED_FOR, Duration::ZERO] {
-            let worlds = self.overview(age).await?;
-            match worlds.iter().find(|found| found.world == world) {
+        let mut age = CACHED_FOR;
+        loop {
+            let why = match self.overview(age).await?.iter().find(|found| found.world == world) {
                 Some(found) if found.is_online() => return Ok(found.clone()),
-                Some(found) => why = found.why().unwrap_or(why),
-                None => {}
+                found => found.and_then(WorldOverview::why),
+            };
+            if self.wanted().changed_at.is_some_and(|at| at.elapsed() < PLACED_WITHIN) {
+                tokio::time::sleep(LOOK_AGAIN_AFTER).await;
+                age = LOOK_AGAIN_AFTER;
+            } else if age.is_zero() {
+                return Err(not_online(world, why.as_deref().unwrap_or("it is not known yet")));
+            } else {
+                age = Duration::ZERO;
             }
         }
-        Err(not_online(world, &why))
+    }
+
+    /// The worlds that should exist now.
+    fn wanted(&self) -> Wanted {
+        let (mut wanted, settings) = (self.wanted.lock(), self.context.game_settings());
+        if !Arc::ptr_eq(&wanted.settings, &settings) {
+            if wanted.settings.worlds != settings.worlds {
+                wanted.changed_at = Some(Instant::now());
+            }
+            wanted.settings = settings;
+        }
+        wanted.clone()
     }
 
     /// The zones of a world in which a player has a seat, from any session.
@@ -267,27 +301,30 @@ impl Worlds {
     async fn overview(&self, age: Duration) -> Result<Arc<Vec<WorldOverview>>, Refusal> {
         let asked = Instant::now();
         let mut snapshot = self.snapshot.lock().await;
+        let settings = self.context.game_settings();
         // A snapshot that was taken while this waited for the lock is new enough in any case.
         if let Some(snapshot) = &*snapshot
+            && Arc::ptr_eq(&snapshot.settings, &settings)
             && (snapshot.at.elapsed() < age || snapshot.at >= asked)
         {
             return Ok(Arc::clone(&snapshot.worlds));
         }
         let at = Instant::now();
         // Others wait for the lock meanwhile.
-        let worlds = Arc::new(in_lane(Lane::Node, self.read_overview()).await?);
+        let worlds = Arc::new(in_lane(Lane::Node, self.read_overview(&settings)).await?);
         *snapshot = Some(Snapshot {
             at,
+            settings,
             worlds: Arc::clone(&worlds),
         });
         Ok(worlds)
     }
 
-    async fn read_overview(&self) -> Result<Vec<WorldOverview>, Refusal> {
-        let rows = self.rows().await?;
+    async fn read_overview(&self, settings: &GameSettings) -> Result<Vec<WorldOverview>, Refusal> {
+        let rows = self.rows(settings).await?;
         let rows_of_zones: Vec<ZoneRow> = rows.values().cloned().collect();
         let answers = self.ask_owners(&rows_of_zones, None).await;
-        let unpublished = self.unpublished().await;
+        let unpublished = self.unpublished(settings).await;
         let members = self.context.cluster().members().borrow().clone();
         let mut owners: BTreeMap<NodeLife, OwnerReport> = BTreeMap::new();
         for row in rows.values() {
@@ -316,12 +353,12 @@ impl Worlds {
             moving: report.moving,
             failures: report.failures,
         };
-        Ok(overview::assemble(&self.context.config().worlds.by_name, &facts))
+        Ok(overview::assemble(&settings.worlds, &facts))
     }
 
     /// The live rows of all zones, by their names.
-    async fn rows(&self) -> Result<BTreeMap<String, ZoneRow>, Refusal> {
-        let names = overview::names(&self.context.config().worlds.by_name);
+    async fn rows(&self, settings: &GameSettings) -> Result<BTreeMap<String, ZoneRow>, Refusal> {
+        let names = overview::names(&settings.worlds);
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let rows = self
             .context
@@ -333,8 +370,8 @@ impl Worlds {
     }
 
     /// The modules of zones that are not published, each with the message about that.
-    async fn unpublished(&self) -> BTreeMap<String, String> {
-        let worlds = &self.context.config().worlds.by_name;
+    async fn unpublished(&self, settings: &GameSettings) -> BTreeMap<String, String> {
+        let worlds = &settings.worlds;
         let modules: BTreeSet<&String> = worlds
             .values()
             .flat_map(|world| world.zones.values().map(|zone| &zone.module))

@@ -18,6 +18,7 @@ suite! {
     who_leaves_takes_the_waiting_of_the_party_along,
     tickets_of_a_lost_match_wait_again_as_long_as_before,
     tickets_expire_and_are_forgotten_when_they_were_heard,
+    only_named_tickets_that_wait_expire_early,
     who_has_come_needs_the_ticket_no_more,
     tickets_go_to_a_running_match_whole_and_their_seats_are_kept_from_then,
     a_ticket_waits_again_when_the_running_match_that_it_was_sent_to_ends_or_goes_back,
@@ -374,6 +375,16 @@ async fn tickets_expire_and_are_forgotten_when_they_were_heard(place: &Place) {
     store.forget_tickets(&[ana.id, again.id]).await.unwrap();
     assert_eq!(standing(&store, &ana).await, None);
     assert_eq!(standing(&store, &again).await, Some(TicketStatus::Waiting));
+}
+
+async fn only_named_tickets_that_wait_expire_early(place: &Place) {
+    let store = place.open().await;
+    let (ana, ben) = (wait_in(&store, "duel").await, wait_in(&store, "duel").await);
+    matched(&store, &ana, &ben).await;
+    let (named, other) = (wait_in(&store, "duel").await, wait_in(&store, "duel").await);
+    assert_eq!(store.expire_waiting(&[ana.id, named.id]).await.unwrap(), [named.player]);
+    assert_eq!(standing(&store, &named).await, Some(TicketStatus::Expired));
+    assert_eq!(standing(&store, &other).await, Some(TicketStatus::Waiting));
 }
 
 async fn who_has_come_needs_the_ticket_no_more(place: &Place) {

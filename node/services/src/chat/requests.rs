@@ -134,7 +134,11 @@ impl Chat {
                 }
             }
             ChannelName::World(world) => {
-                if !self.context.config().worlds.by_name.contains_key(world) {
+                let exists = || self.context.game_settings().worlds.contains_key(world);
+                if !exists() {
+                    self.context.catch_up_game_settings().await;
+                }
+                if !exists() {
                     return Err(Refusal::new(
                         ErrorCode::ChannelInvalid,
                         "there is no world of this name",

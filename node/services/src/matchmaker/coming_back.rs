@@ -15,9 +15,9 @@ impl Matchmaker {
     /// The answer to `player.current`. A ticket becomes a seat, so the tickets are read first.
     pub(crate) async fn places(&self, session: &Session) -> Result<PlayerMessage, Refusal> {
         let player = session.player();
-        let rows = match self.queues.is_empty() {
-            true => Vec::new(),
-            false => self
+        let rows = match self.is_serving() {
+            false => Vec::new(),
+            true => self
                 .context
                 .store()
                 .tickets_of(&[player])
@@ -84,16 +84,19 @@ impl Matchmaker {
         else {
             return Ok(false);
         };
-        let Some(queue) = self.queues.get(queue) else {
-            return Ok(false);
-        };
-        let (player, via) = (session.player(), Some(Via::Queue(queue.name.as_str().into())));
+        // A match outlives the queue that formed it.
+        let rules = self.queue(queue);
+        let module = rules.as_ref().and_then(|rules| rules.module.split('@').next());
+        let (player, via) = (session.player(), Some(Via::Queue(queue.as_str().into())));
         // A leader who has lost their seat stays with their party.
         let fits = |seat: &FoundSeat| seat.hold.via == via && !(seat.hold.is_lapsed && party.is_some());
-        let mut ticket = self.live_ticket(player, &queue.name).await?;
+        let mut ticket = match self.is_serving() {
+            true => self.live_ticket(player, queue).await?,
+            false => None,
+        };
         // The second search is for a ticket that went during the first.
         for _ in 0..2 {
-            let seats = session.hub().seats_of(player, queue.module.split('@').next()).await;
+            let seats = session.hub().seats_of(player, module).await;
             if let Some(back) = Session::way_back(&seats, held, fits) {
                 self.context.metrics().seats_found_again.inc();
                 let refusal = Refusal::new(ErrorCode::QueueAlreadyWaiting, "the player has a match from this queue");
@@ -101,7 +104,7 @@ impl Matchmaker {
                 return Ok(true);
             }
             let Some(before) = ticket else { break };
-            ticket = self.live_ticket(player, &queue.name).await?;
+            ticket = self.live_ticket(player, queue).await?;
             if ticket == Some(before) {
                 self.notifications().joining(player, session.id());
                 self.resume_ticket(session, id, before);

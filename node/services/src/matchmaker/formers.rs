@@ -4,7 +4,7 @@
 //! ticket announces it, which wakes them. If that is lost, the store's pulse shows the ticket within a second. The pulse also shows the
 //! other nodes when a lease ends. A node leaves the leases to those that are nearer to the database.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -88,7 +88,7 @@ impl Matchmaker {
         held.is_some_and(|held| boot_ms() < held.asked_ms + times.lasts_ms - times.margin_ms) && self.member.is_ready()
     }
 
-    /// Runs until the node stops.
+    /// Runs while the node has queues.
     pub(super) async fn follow_pulse(self: Arc<Self>) {
         loop {
             let pulse = self.context.store().pulse(Sign::Tickets, PULSE_EVERY).await;
@@ -100,13 +100,13 @@ impl Matchmaker {
         }
     }
 
-    /// Runs until the node stops.
+    /// Runs while the node has queues.
     pub(super) async fn keep_leases(self: Arc<Self>) {
         let (mut asked, mut away) = (BTreeMap::new(), false);
         loop {
             let kept = match self.member.is_ready() {
                 true => self.renew_and_acquire(&mut asked).await,
-                false => self.release_leases().await,
+                false => self.release_leases_except(&BTreeSet::new()).await,
             };
             if let Err(error) = &kept
                 && !away
@@ -123,7 +123,12 @@ impl Matchmaker {
     async fn renew_and_acquire(&self, asked: &mut BTreeMap<String, u64>) -> Result<(), StoreError> {
         let (store, local) = (self.context.store(), self.context.local());
         let nearer = self.member.nearer_to_store();
-        for queue in self.queues.values() {
+        let queues = self.all_queues();
+        let wanted: BTreeSet<String> = queues.iter().map(|queue| queue.lease()).collect();
+        asked.retain(|name, _| wanted.contains(name));
+        self.formers.0.lock().deference.retain(|name, _| wanted.contains(name));
+        self.release_leases_except(&wanted).await?;
+        for queue in queues {
             // Within the loop, since acquiring many leases may take longer than one of them lasts.
             self.renew_leases().await?;
             let (name, asked_ms) = (queue.lease(), boot_ms());
@@ -200,9 +205,15 @@ impl Matchmaker {
         Ok(())
     }
 
-    /// Releases the leases early, so that another node continues at once.
-    async fn release_leases(&self) -> Result<(), StoreError> {
-        let held = std::mem::take(&mut self.formers.0.lock().held);
+    /// Releases leases early, so that another node continues at once.
+    async fn release_leases_except(&self, kept: &BTreeSet<String>) -> Result<(), StoreError> {
+        let held: Vec<_> = (self
+            .formers
+            .0
+            .lock()
+            .held
+            .extract_if(.., |name, _| !kept.contains(name)))
+        .collect();
         for (name, Held { epoch, .. }) in held {
             (self.context.store().release_lease(&name, self.context.local(), epoch)).await?;
         }

@@ -63,7 +63,7 @@ impl Announced {
 
 #[boxed]
 impl Matchmaker {
-    /// Runs until the node stops.
+    /// Runs while the node has queues.
     pub(super) async fn announce_vacancies(self: Arc<Self>) {
         let (mut announced, mut repeat_at) = (Vec::new(), Instant::now());
         loop {

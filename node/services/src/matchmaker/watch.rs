@@ -25,7 +25,7 @@ const PLAYERS_MAX: usize = 1_000;
 const GATHER_FOR: Duration = Duration::from_millis(20);
 
 impl Matchmaker {
-    /// Runs until the node stops.
+    /// Runs while the node has queues.
     pub(super) async fn watch(self: Arc<Self>) {
         let report_every = Duration::from_millis(self.timing().report_every_ms());
         let mut report_at = Instant::now() + report_every;

@@ -54,8 +54,8 @@ struct State {
 }
 
 impl Matchmaker {
-    /// Forms the queue's matches while this node has its lease. Runs until the node stops.
-    pub(super) async fn serve_queue(self: Arc<Self>, queue: Arc<Queue>) {
+    /// Forms the queue's matches while this node has its lease. Returns between two passes, once the queue is changed or removed.
+    pub(super) async fn serve_queue(self: &Arc<Self>, queue: Arc<Queue>) {
         let mut state = State {
             sweep_at: Instant::now(),
             failed: Arc::default(),
@@ -64,8 +64,8 @@ impl Matchmaker {
             lacks_board: false,
             backfill: Backfill::default(),
         };
-        let mut away = false;
-        loop {
+        let (mut away, mut settings) = (false, self.context.watch_game_settings());
+        while self.is_current(&queue) {
             let began = Instant::now();
             let worked = self.pass(&queue, &mut state).await;
             if let Err(error) = &worked
@@ -80,7 +80,10 @@ impl Matchmaker {
             away &= worked.is_err();
             // After a long pass over a large pool the worker pauses for as long, so that it leaves time for others on this node.
             let pause = pause_after(state.failed.load(Ordering::Relaxed));
-            tokio::time::sleep(LOOK_EVERY.max(began.elapsed()).max(pause)).await;
+            tokio::select! {
+                () = tokio::time::sleep(LOOK_EVERY.max(began.elapsed()).max(pause)) => {}
+                Ok(()) = settings.changed() => self.apply_settings(),
+            }
         }
     }
 
@@ -109,20 +112,19 @@ impl Matchmaker {
         self.form_now(queue, state).await
     }
 
-    async fn sweep(&self, queue: &Queue) -> Result<(), StoreError> {
-        let swept = self
-            .context
-            .store()
-            .sweep_tickets(Some(&queue.name), queue.reserve_ms, 0)
-            .await?;
+    /// Expires the queue's tickets whose time is over, and lets those wait again whose match was lost.
+    pub(super) async fn sweep_due(&self, queue: &str) -> Result<(), StoreError> {
+        let reserve_ms = self.context.config().queues.reserve.as_millis() as u64;
+        let swept = self.context.store().sweep_tickets(Some(queue), reserve_ms, 0).await?;
         if !swept.is_empty() {
-            tracing::debug!(
-                queue = queue.name,
-                swept = swept.len(),
-                "tickets expired or were given back"
-            );
+            tracing::debug!(queue, swept = swept.len(), "tickets expired or were given back");
             self.announce(&swept.iter().map(|(player, _)| *player).collect::<Vec<_>>());
         }
+        Ok(())
+    }
+
+    async fn sweep(&self, queue: &Queue) -> Result<(), StoreError> {
+        self.sweep_due(&queue.name).await?;
         let depths = self.context.store().queue_depths().await?;
         let depth = depths.iter().find(|depth| depth.queue == queue.name);
         queue.metrics.tickets.set(depth.map_or(0, |depth| depth.waiting as i64));
@@ -135,6 +137,7 @@ impl Matchmaker {
             .store()
             .ticket_pool(&queue.name, self.timing().seen_within_ms, POOL_MAX)
             .await?;
+        self.end_oversized(queue, &mut rows).await?;
         if rows.is_empty() {
             return Ok(());
         }
@@ -142,6 +145,10 @@ impl Matchmaker {
         let Ok(published) = self.matches.version_for_new(&queue.module).await else {
             return Ok(());
         };
+        // The queue has grown with a version of its module that the nodes still compile.
+        if (published.manifest.max_players as usize) < queue.rules.max_players {
+            return Ok(());
+        }
         let lacks_board = !self.rate(queue, &mut rows, &mut state.rated).await?;
         if lacks_board && !state.lacks_board {
             let message = "the queue's matches wait for its leaderboard, which the module does not declare";

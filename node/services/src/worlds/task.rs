@@ -1,12 +1,13 @@
 //! The driver of placement: while this node leads, it reads the state of
 //! all zones and nodes once a second, and performs the machine's orders.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_base::clock::boot_ms;
 use rookery_cluster::facts::{region_of, store_distance_of};
+use rookery_config::GameSettings;
 use rookery_gossip::{MemberState, Members};
 use rookery_protocol::client::Payload;
 use rookery_protocol::peer::MoveCause;
@@ -38,8 +39,9 @@ struct Rows {
 
 /// Runs until the node stops.
 pub(super) async fn run(worlds: Arc<Worlds>) {
-    let digest = digest_of(&worlds);
-    if let Err(error) = worlds.context.cluster().set_fact(FACT, &digest) {
+    // Nodes compare the worlds of their own files. Those of a release are the same for all.
+    let digest = (!worlds.context.config().worlds.by_name.is_empty()).then(|| digest_of(&worlds));
+    if let Some(Err(error)) = (digest.as_ref()).map(|digest| worlds.context.cluster().set_fact(FACT, digest)) {
         tracing::warn!(%error, "which worlds this node has cannot be stated");
     }
     let (done, mut outcomes) = mpsc::channel(OUTCOMES_MAX);
@@ -47,8 +49,15 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
     let mut led = false;
     let mut differing = Vec::new();
     let mut rows = None;
+    let mut changes = worlds.context.watch_game_settings();
+    let mut settings = worlds.wanted().settings;
+    warn_of_strangers(&settings);
     loop {
         tokio::select! {
+            Ok(()) = changes.changed() => {
+                (settings, rows) = (worlds.wanted().settings, None);
+                warn_of_strangers(&settings);
+            }
             Some(input) = outcomes.recv() => {
                 rows = None;
                 placement.step(boot_ms(), input, &mut Vec::new());
@@ -57,10 +66,12 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
                 continue;
             }
             () = worlds.wake.notified() => rows = None,
-            is_unchanged = next_round(&worlds, rows.as_ref()) => rows = rows.filter(|_| is_unchanged),
+            is_unchanged = next_round(&worlds, &settings, rows.as_ref()) => rows = rows.filter(|_| is_unchanged),
         }
-        warn_of_others(&worlds, &digest, &mut differing);
-        if worlds.leader.term().is_none() {
+        if let Some(digest) = &digest {
+            warn_of_others(&worlds, digest, &mut differing);
+        }
+        if worlds.leader.term().is_none() || settings.worlds.is_empty() {
             rows = None;
             if std::mem::take(&mut led) {
                 placement.step(boot_ms(), Input::Deposed, &mut Vec::new());
@@ -70,7 +81,7 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
             continue;
         }
         led = true;
-        let Some(situation) = situation(&worlds, &mut rows).await else {
+        let Some(situation) = situation(&worlds, &settings, &mut rows).await else {
             continue;
         };
         count(&worlds, &situation, &placement);
@@ -89,23 +100,26 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
     }
 }
 
-/// Waits for the next round, and returns whether these rows are still those of the store.
-async fn next_round(worlds: &Worlds, rows: Option<&Rows>) -> bool {
+/// Waits for the next round, and returns whether these rows are still those of the store. Without worlds there are no rounds.
+async fn next_round(worlds: &Worlds, settings: &GameSettings, rows: Option<&Rows>) -> bool {
+    if settings.worlds.is_empty() {
+        return std::future::pending().await;
+    }
     let Some(rows) = rows else {
         tokio::time::sleep(OBSERVE_EVERY).await;
         return false;
     };
-    let sign = Sign::Zones(overview::names(&worlds.context.config().worlds.by_name));
+    let sign = Sign::Zones(overview::names(&settings.worlds));
     let pulse = worlds.context.store().pulse(sign, OBSERVE_EVERY).await;
     let mark: u64 = rows.by_name.values().map(ZoneRow::mark).sum();
     pulse.is_some_and(|pulse| pulse.mark == mark) && boot_ms() < rows.read_ms + UNCHANGED_FOR_MS
 }
 
 /// Reads the state that placement decides by, and the rows unless they are known; none when the store does not answer.
-async fn situation(worlds: &Arc<Worlds>, known: &mut Option<Rows>) -> Option<Situation> {
+async fn situation(worlds: &Arc<Worlds>, settings: &GameSettings, known: &mut Option<Rows>) -> Option<Situation> {
     let context = &worlds.context;
     if known.is_none() {
-        let read = worlds.rows().await;
+        let read = worlds.rows(settings).await;
         let by_name = read
             .inspect_err(|refusal| tracing::debug!(%refusal, "zones wait"))
             .ok()?;
@@ -114,14 +128,14 @@ async fn situation(worlds: &Arc<Worlds>, known: &mut Option<Rows>) -> Option<Sit
     }
     let rows = known.as_ref()?.by_name.clone();
     let running = rows.values().filter(|row| row.status == MatchStatus::Running);
-    let unpublished = match running.count() == overview::names(&context.config().worlds.by_name).len() {
+    let unready = match running.count() == overview::names(&settings.worlds).len() {
         true => BTreeMap::new(),
-        false => worlds.unpublished().await,
+        false => unready(worlds, settings).await,
     };
     let mut zones = BTreeMap::new();
-    for (world, rules) in &context.config().worlds.by_name {
+    for (world, rules) in &settings.worlds {
         for (zone, wanted) in &rules.zones {
-            let why_not = unpublished.get(&wanted.module).cloned();
+            let why_not = unready.get(&wanted.module).cloned();
             zones.insert(overview::name(world, zone), WantedZone { why_not });
         }
     }
@@ -142,6 +156,33 @@ async fn situation(worlds: &Arc<Worlds>, known: &mut Option<Rows>) -> Option<Sit
             .collect(),
         nodes,
     })
+}
+
+/// The modules with which no zone may start now, each with the reason. A zone keeps the version that it starts with, so it waits until the
+/// nodes have compiled the newest.
+async fn unready(worlds: &Worlds, settings: &GameSettings) -> BTreeMap<String, String> {
+    let zones = settings.worlds.values().flat_map(|world| world.zones.values());
+    let modules: BTreeSet<&String> = zones.map(|zone| &zone.module).collect();
+    let mut unready = BTreeMap::new();
+    for module in modules {
+        let why = match worlds.matches.version_for_new(module).await {
+            Ok(served) => match worlds.matches.modules().resolve_newest(module).await {
+                Ok(newest) if newest.row.digest != served.row.digest => "its newest version is being compiled".into(),
+                Ok(_) | Err(_) => continue,
+            },
+            Err(refusal) => refusal.message,
+        };
+        unready.insert(module.clone(), why);
+    }
+    unready
+}
+
+fn warn_of_strangers(settings: &GameSettings) {
+    for (world, rules) in &settings.worlds {
+        for zone in rules.strangers() {
+            tracing::warn!(world, zone, "neighbours name a zone that this world does not have");
+        }
+    }
 }
 
 /// The region in which zones run. A suspicion does not move them.
@@ -234,10 +275,10 @@ async fn place(worlds: &Arc<Worlds>, name: &str, on: NodeLife) -> Result<MatchId
     if worlds.leader.term().is_none() {
         return Err("another node leads now".into());
     }
-    let by_name = &worlds.context.config().worlds.by_name;
+    let settings = worlds.context.game_settings();
     let wanted = name
         .split_once('/')
-        .and_then(|(world, zone)| by_name.get(world)?.zones.get(zone))
+        .and_then(|(world, zone)| settings.worlds.get(world)?.zones.get(zone))
         .ok_or("it is not in the configuration")?;
     let params = match &wanted.params {
         serde_json::Value::Null => Payload::Absent,

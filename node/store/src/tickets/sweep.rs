@@ -66,6 +66,17 @@ const RETURN: Sql = Sql {
                returning id",
 };
 
+/// `|| ''` keeps the database from reading all waiting tickets.
+const EXPIRE_WAITING: Sql = Sql {
+    sqlite: "update tickets set state = 'expired'
+             where id in (select value from json_each($1)) and state || '' = 'waiting' returning player",
+    postgres: "update tickets set state = 'expired' where id in (
+                   select id from tickets where state || '' = 'waiting'
+                       and id in (select v from jsonb_array_elements_text($1::jsonb) as a (v))
+                   order by id for update)
+               returning player",
+};
+
 const SWEEP_UNNOTIFIED: Sql = Sql {
     sqlite: "delete from tickets where state = 'expired' and expires_at < (select now_ms from clock) - $1 returning id",
     postgres: "delete from tickets where id in (
@@ -102,6 +113,16 @@ impl Store {
         self.write_by_clock("sweep_tickets", EXPIRY_PAUSE, async |transaction| {
             let due = transaction.rows(&DUE, args![queue, reserve_ms, late_ms]).await?;
             sweep(transaction, &due).await
+        })
+        .await
+    }
+
+    /// Expires these tickets before their time, except those that no longer wait. Returns the players of the expired ones.
+    pub async fn expire_waiting(&self, tickets: &[TicketId]) -> Result<Vec<PlayerId>, StoreError> {
+        let args = args![json!(tickets).to_string()];
+        self.write("sweep_tickets", async |transaction| {
+            let rows = transaction.rows(&EXPIRE_WAITING, args).await?;
+            rows.iter().map(|row| row.parse("player")).collect()
         })
         .await
     }
