@@ -26,8 +26,8 @@ use rookery_protocol::trouble::TroubleKind;
 
 use families::{CALL_SECONDS, Families, GATHER_SECONDS, LATE_SECONDS, TRIP_SECONDS, WAIT_SECONDS};
 pub use labels::{
-    CallOutcome, CommitOutcome, DiscoverySource, MeshLimit, ModuleFault, ModuleWork, MoveReason, PauseReason,
-    Publishing, RateClass, ResumedFrom, SaveOutcome, UpgradeOutcome,
+    CallOutcome, CommitOutcome, DiscoverySource, MeshLimit, ModuleFault, ModuleWork, MoveReason, ParkingOutcome,
+    PauseReason, Publishing, RateClass, ResumedFrom, SaveOutcome, UpgradeOutcome,
 };
 use labels::{DIRECTIONS, DirectoryKind, GroupPlace, LOOKUP_ANSWERS, MEMBER_STATES, PROBES, ROLES, ZONE_STATES};
 pub use labels::{EndpointOutcome, HookOutcome, JobOutcome, OpsRefusal, ProviderOutcome, ReadOutcome};
@@ -431,6 +431,13 @@ metrics! {
     );
     pub matches_taken_over: IntCounter = counter("rookery_matches_taken_over_total", "Matches that this node took over from a dead one.");
     pub matches_lost: IntCounter = counter("rookery_matches_lost_total", "Matches that ended because nothing of them survived their node.");
+    pub matches_parked: IntGauge = gauge("rookery_matches_parked", "Parked matches of the whole cluster that no node has resumed yet.");
+    match_parkings: IntCounterVec = counters_from(
+        "rookery_match_parkings_total",
+        "Matches that this node parked, could not park, resumed, or ended after `matches.parked_for`. `not_parked` includes its last stop.",
+        "outcome",
+        ParkingOutcome::LABELS,
+    );
     pub letters: IntCounter = counter(
         "rookery_mail_letters_total",
         "Letters and players sent from one match to another, those that were said again included.",
@@ -957,6 +964,12 @@ impl Metrics {
 
     pub fn match_saved(&self, outcome: SaveOutcome) {
         self.match_saves.with_label_values(&[outcome.label()]).inc();
+    }
+
+    pub fn count_parkings(&self, outcome: ParkingOutcome, matches: u64) {
+        self.match_parkings
+            .with_label_values(&[outcome.label()])
+            .inc_by(matches);
     }
 
     pub fn match_paused(&self, reason: PauseReason, pause: Duration) {

@@ -373,6 +373,9 @@ section! {
         /// The longest that a match stays empty if its manifest asks for more than `empty_after`. Lower it if players create such matches and
         /// abandon them.
         empty_max: Duration = Duration::from_secs(24 * 60 * 60),
+        /// How long a match that a stopping node has parked waits for a node to resume it. After that it gets its last call and fails; zones and
+        /// `stored` matches wait for ever. Lower it where a late game is worse than none. `0s` turns parking off.
+        parked_for: Duration = Duration::from_secs(24 * 60 * 60),
         /// How often a match of durability `stored` is saved.
         store_every: Duration = Duration::from_secs(1),
         /// Bytes a second that a node writes into the database as images of matches whose `save` fails, is missing or is slow. One match gets an

@@ -161,6 +161,10 @@ pub const MIGRATIONS: &[Migration] = &[
         sql: migration!("0028_run_times"),
         min_build: 1,
     },
+    Migration {
+        sql: migration!("0029_parked"),
+        min_build: 1,
+    },
 ];
 
 /// On PostgreSQL, nodes that start at the same time wait here for each other, for longer than a statement may usually

@@ -42,6 +42,7 @@ mod openings;
 mod operations;
 mod operators;
 mod pairs;
+mod parked;
 mod parties;
 pub mod personal;
 mod players;
@@ -111,6 +112,7 @@ pub use self::nodes::{NodeLife, NodeRow, Registration};
 pub use self::openings::{GatedOpening, lets_pass};
 pub use self::operations::OPERATIONS;
 pub use self::operators::{OPERATORS_MAX, OperatorAdded, OperatorRow};
+pub use self::parked::{ParkedEntry, ParkedImage, Parking};
 pub use self::parties::{LeftParty, PartyMember, PartyOutcome, PartyRow};
 pub use self::players::{
     Account, AccountOutcome, CredentialKind, CredentialRow, NewAccount, NewCredential, NewFamily, OnExisting, Player,

@@ -48,6 +48,7 @@ pub const OPERATIONS: &[&str] = &[
     "note_players",
     "notify",
     "open_account",
+    "park_matches",
     "pin_match",
     "ping",
     "provider_tokens",

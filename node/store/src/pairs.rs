@@ -19,7 +19,7 @@ use super::{Store, StoreError};
 /// Each row `[id, epoch, owner, generation, backup, generation]`, and the same five as they shall be. PostgreSQL locks the rows in the
 /// order of their ids, so that an owner and a backup that ask at the same time do not wait for each other. It returns those that
 /// it has changed.
-const SWAP: Sql = Sql {
+pub(super) const SWAP: Sql = Sql {
     sqlite: "update matches set epoch = r.value ->> 6, owner = r.value ->> 7, owner_generation = r.value ->> 8,
                  backup = r.value ->> 9, backup_generation = r.value ->> 10
              from json_each($1) as r

@@ -118,5 +118,6 @@ served! {
     sweep_old_tickets_served sweep_parties_served sweep_relations_served sweep_tickets_served sweep_tokens_served
     take_over_unleased_served tickets_of_served turn_jobs_served unlink_credentials_served use_tickets_served view_channel_served
     write_audit_served write_claim_served write_content_served write_off_served write_pin_served write_players_served
+    discard_parked_served park_matches_served
     write_release_served write_swaps_served write_value_served
 }

@@ -2,6 +2,7 @@
 //!
 //! Each change is one compare-and-swap on the row. Any node may request any change; if several request the same one, only one of them
 //! gets the match. While a match is held under a lease, no other node changes it before the lease has expired by the database's clock.
+//! A [parked](super::parked) match has an owner of generation 0, and is neither lost nor taken over.
 
 use std::collections::BTreeMap;
 
@@ -70,7 +71,7 @@ pub(super) use holds_lease;
 macro_rules! lease_is_over {
     () => {
         concat!(
-            "backup is null and not exists (
+            "backup is null and owner_generation <> 0 and not exists (
                  select 1 from nodes n where n.name = matches.owner and n.generation = matches.owner_generation and ",
             holds_lease!(),
             ")"
@@ -98,7 +99,7 @@ macro_rules! lapsed {
 /// The owner is one of [`lapsed`], or another life of it is registered, which is final.
 macro_rules! owner_is_over {
     () => {
-        "backup is null and (
+        "backup is null and owner_generation <> 0 and (
              exists (select 1 from lapsed l where l.name = matches.owner and l.generation = matches.owner_generation)
              or not exists (
                  select 1 from nodes n where n.name = matches.owner and n.generation = matches.owner_generation))"
@@ -122,7 +123,7 @@ pub(super) fn spared_list(spared: &[NodeLife]) -> Arg {
 const LOSE: Sql = Sql::both(
     "update matches set status = 'lost', reason = 'node_died', ended_at = (select now_ms from clock)
      where owner = $1 and owner_generation <= $2 and status = 'running' and backup is null and ended_at is null
-         and kind = 'match' and name is null and durability <> 'stored'
+         and owner_generation <> 0 and kind = 'match' and name is null and durability <> 'stored'
      returning id",
 );
 

@@ -148,6 +148,11 @@ labels! {
 }
 
 labels! {
+    /// What became of a match whose node stopped.
+    pub ParkingOutcome { Parked = "parked", NotParked = "not_parked", Resumed = "resumed", Expired = "expired", }
+}
+
+labels! {
     /// The outcome of publishing a module through this node.
     pub Publishing {
         Taken = "taken",

@@ -114,6 +114,7 @@ pub(super) const CLASSES: &[(&str, Class)] = &[
     ("limits.match_failures", MayDiffer),
     ("matches.empty_after", MayDiffer),
     ("matches.empty_max", MayDiffer),
+    ("matches.parked_for", MayDiffer),
     ("matches.store_every", MayDiffer),
     ("matches.image_rate", MayDiffer),
     ("matches.records_for", MustAgree),

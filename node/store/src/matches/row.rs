@@ -76,6 +76,9 @@ impl MatchStatus {
 /// The owner and backup of a match, and their epoch. Changes of ownership replace one configuration by another.
 pub type Configuration = rookery_ownership::row::Configuration<NodeLife>;
 
+/// The owner's generation in the row of a parked match. No life of a node has it, so to a node of 0.3.0 the owner is dead.
+pub(crate) const PARKED_GENERATION: u64 = 0;
+
 /// A match's row.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct MatchRow {
@@ -146,6 +149,11 @@ impl MatchRow {
     /// no other node takes the match over before that.
     pub fn is_leased(&self) -> bool {
         self.is_saved() || self.name.is_some()
+    }
+
+    /// Whether the match waits in the store for any node to resume it. Its owner's name is that of the node that parked it.
+    pub fn is_parked(&self) -> bool {
+        self.status.is_live() && self.configuration.owner.generation == PARKED_GENERATION
     }
 
     /// Whether the match should have a backup.

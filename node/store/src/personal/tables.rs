@@ -174,6 +174,7 @@ pub const TABLES: &[Table] = &[
     ]),
     table("names", None, &[Step::Record(in_list!("delete from names where match_id"))]),
     table("saves", None, &[Step::Record(in_list!("delete from saves where match_id"))]),
+    table("parked", None, &[Step::Record(in_list!("delete from parked where match_id"))]),
     table("images", None, &[Step::Record(in_list!("delete from images where match_id"))]),
     table("recordings", None, &[Step::Record(in_list!("delete from recordings where match_id"))]),
     table("recorded_matches", None, &[Step::Record(VOID)]),

@@ -16,6 +16,8 @@ pub enum Sign {
     Starting,
     /// How many matches run on this node by their rows.
     Running,
+    /// 1 if any match may be parked.
+    Parked,
     /// When a token was last revoked, or a player banned, unbanned or erased.
     Access,
     /// When a player's name was last changed.
@@ -44,6 +46,7 @@ impl Sign {
         match self {
             Self::Leases => (0, "no_mark"),
             Self::Starting => (1, "starting"),
+            Self::Parked => (65536, "parked"),
             Self::Access => (2, "access"),
             Self::Renames => (2048, "renames"),
             Self::Operators => (4, "operators"),
