@@ -119,5 +119,10 @@ pub fn version(metadata: &Metadata) -> (u64, u64) {
     system::version(metadata)
 }
 
+/// The available and the total bytes of the file system that has this path. `None` on Windows, and where the system does not tell.
+pub fn disk_space(path: &Path) -> Option<(u64, u64)> {
+    system::disk_space(path)
+}
+
 #[cfg(test)]
 mod tests;

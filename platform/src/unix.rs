@@ -130,6 +130,12 @@ pub(crate) fn hosts_file() -> PathBuf {
     "/etc/hosts".into()
 }
 
+pub(crate) fn disk_space(path: &std::path::Path) -> Option<(u64, u64)> {
+    let disk = rustix::fs::statvfs(path).ok().filter(|disk| disk.f_blocks > 0)?;
+    let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
+    Some((bytes(disk.f_bavail), bytes(disk.f_blocks)))
+}
+
 pub(crate) fn version(metadata: &Metadata) -> (u64, u64) {
     (metadata.ctime().cast_unsigned(), metadata.ctime_nsec().cast_unsigned())
 }

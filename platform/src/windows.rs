@@ -196,6 +196,10 @@ pub(crate) fn hosts_file() -> PathBuf {
     root.join(r"System32\drivers\etc\hosts")
 }
 
+pub(crate) fn disk_space(_: &std::path::Path) -> Option<(u64, u64)> {
+    None
+}
+
 pub(crate) fn version(metadata: &Metadata) -> (u64, u64) {
     (metadata.last_write_time(), metadata.creation_time())
 }

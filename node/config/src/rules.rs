@@ -395,8 +395,9 @@ fn check_files(config: &Config, faults: &mut Faults) {
 fn page_fallback_fault(config: &Config) -> Option<String> {
     let file = config.page_fallback()?;
     let Some(dir) = &config.node.page_dir else {
-        // `rookery dev` serves the page itself, and runs its nodes with the file that is meant for the server.
-        return (!config.node.playground).then(|| "names a file of `node.page_dir`, which is not set".into());
+        // It names a file of the releases, which are not known yet.
+        return (!is_html(file) || !is_public(file))
+            .then(|| format!("`{file}` is no HTML file of a page; give a path such as index.html"));
     };
     // A folder that is missing has a fault of its own.
     let folder = dir.canonicalize().ok()?;

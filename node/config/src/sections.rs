@@ -76,7 +76,7 @@ section! {
         /// A folder with a game's web page, such as the `dist/` of `rookery build`, which the client listener serves at `/`. Everything in it
         /// is public but hidden files. Set it to need no other web server.
         page_dir: Option<PathBuf> = None,
-        /// An HTML file of `node.page_dir`, usually `index.html`, which a browser gets when it opens a path that has no file. Set it for a
+        /// An HTML file of the page, usually `index.html`, which a browser gets when it opens a path that has no file. Set it for a
         /// single-page app with paths such as `/rooms/42`.
         page_fallback: Option<String> = None,
         /// Services that this node does not run: what is asked of them is answered `unavailable`. To see what depends on a service;

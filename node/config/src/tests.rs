@@ -394,8 +394,8 @@ fn the_fallback_of_the_page_is_a_document_that_is_served() {
         );
     }
     let alone = "[node]\npage_fallback = 'index.html'\n";
-    assert!(problems(alone, &[])[0].contains("`node.page_dir`, which is not set"));
-    assert!(load(&format!("{alone}playground = true"), &[], &[]).is_ok());
+    assert!(load(alone, &[], &[]).is_ok());
+    assert!(problems("[node]\npage_fallback = '../index.html'", &[])[0].contains("is no HTML file of a page"));
 }
 
 #[test]
