@@ -53,7 +53,7 @@ namespace Rookery
         /// </summary>
         public event Action<PlayersChange>? PlayersChanged;
 
-        /// <summary>The match is paused for this reason, or goes on (<c>null</c>).</summary>
+        /// <summary>The match is paused for this reason, such as <c>parked</c> while the server restarts, or goes on (<c>null</c>).</summary>
         public event Action<string?>? Waiting;
 
         /// <summary>Missed outputs are no longer available: discard all local state of the match. Its values and a full view follow.</summary>

@@ -8,11 +8,11 @@ import { buildSync } from "esbuild";
 // Properties that the bundle shortens. None of them may be the name of anything in the public API, on the wire, in stored accounts, in
 // src/port.ts or in the platform. The tests that use test/window.ts run the bundle.
 const INTERNAL = `
-  account adopt after answer ask asked authorized away callers cancel connecting current done driver dueAt end event feed first forget frame frameMax
-  heard heartbeatMs hint hooks host how isBusy isHeard isLeaving isOpen isPaused isRemoved isSent isWanted kept learn learns lookout lost
-  mayReplace named next nextWake openAgain opened pauses phase pinged places prefer probes promote reachable reached read receiver refusal release renew
-  renewing replaced report rest revoke run scheme sendLeave server session settle socket start step stop swap take tell unasked upcoming
-  users wait wake wasSent what`;
+  account adopt after answer ask asked authorized callers cancel clock connecting done drained driver dueAt end enterAt entrances epoch
+  event feed first forget frame frameMax heard heartbeatMs hint hooks host how isBusy isHeard isLeaving isOpen isParked isPaused isRemoved
+  isSent isWanted kept learn learns lookout lost mayReplace named next nextWake noticeSleep offset openAgain opened park pauses phase
+  pinged places prefer probes promote reachable reached read receiver refusal release renamed renew renewing replaced report rest revoke
+  run scheme sendLeave sentAt server session settle socket start step stop swap take tell unasked upcoming users wait wake wasSent what`;
 
 const text = { type: "string" };
 const { values } = parseArgs({ options: { outfile: text, state: text, backend: text, msgpack: text, banner: text } });

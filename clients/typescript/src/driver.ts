@@ -36,6 +36,8 @@ export interface DriverHooks {
   /** Makes what the promise resolves to. It is called before anything that came after the answer is heard. */
   hear(effect: Effect & { do: "link" | "match" | "push" }): void;
   renew(): void;
+  /** Asks whether a stopped server is back. Without it sockets are tried. */
+  fetch?: typeof globalThis.fetch | undefined;
   /** Hears which way the frames take. Without it the session asks for no datagrams. */
   changed?: ((transport: Transport) => void) | undefined;
 }
@@ -66,6 +68,8 @@ export class Driver {
   #branch: { number: number; socket: SocketLike | null } | null = null;
   /** The sockets of `session.probes` by their URLs. One that has failed stays, so that it is not opened again. */
   #probes = new Map<string, { socket: SocketLike | null; isOpen: boolean }>();
+  /** Ends the request that precedes a socket. */
+  #knocking: AbortController | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   // What a handler asks for while effects are carried out waits for its turn: inputs leave in the order of their numbers.
   #inputs: Input[] = [];
@@ -155,7 +159,7 @@ export class Driver {
   #perform(effect: Effect): void {
     switch (effect.do) {
       case "connect":
-        return this.#connect(effect.socket, effect.url);
+        return this.#knock(effect.socket, effect.url);
       case "branch":
         return this.#connectBranch(effect.socket, effect.url);
       case "switch": {
@@ -217,6 +221,22 @@ export class Driver {
     // The carrier's last words may find the socket closed, of which browsers complain.
     const write = (frame: Frame) => (socket.readyState ?? OPEN) === OPEN && socket.send(frame as string);
     this.#carrier = this.#receiver?.carry?.(offer, { isText: encoding === "json", write, hear: this.#take, changed });
+  }
+
+  /**
+   * Connects, but to a stopped server only once it answers HTTP. Browsers delay each socket after many have failed: Chromium by up to 5 s,
+   * Firefox by up to a minute. A node refuses this request before any rate counts it, and a proxy without a node answers 5xx.
+   */
+  #knock(number: number, url: string): void {
+    const { fetch } = this.hooks;
+    if (!fetch || !this.session.isParked) return this.#connect(number, url);
+    this.#knocking = new AbortController();
+    const { signal } = this.#knocking;
+    const failed = () => this.feed({ type: "closed", socket: number, code: 1006, reason: "" });
+    fetch(`${url}/v1/auth/guest`, { signal }).then(
+      ({ status }) => (status < 500 && !signal.aborted ? this.#connect(number, url) : failed()),
+      failed,
+    );
   }
 
   #connect(number: number, url: string): void {
@@ -308,6 +328,7 @@ export class Driver {
   }
 
   #close(): void {
+    this.#knocking?.abort();
     this.#carrier?.close();
     this.#carrier = undefined;
     close(this.#socket);

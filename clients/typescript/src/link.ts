@@ -18,6 +18,10 @@ const CONNECT_MS = 6000;
 const RENEW_MS = 20_000;
 const FIRST_RETRY_MS = 250;
 const LAST_RETRY_MS = 8000;
+// A parked match plays on as soon as its node has started, so its players must not be much later.
+const PARKED_RETRY_MS = 2000;
+// A load balancer may still lead to the node that drains, so each address gets an attempt, and then there are so many more.
+const SPARE_ATTEMPTS = 2;
 const PINGS_MAX = 3;
 // After the network or the page came back, two pings of this length tell whether the socket survived.
 const PROBE_MS = 1500;
@@ -33,6 +37,8 @@ export class Link {
   #dueAt = Number.POSITIVE_INFINITY;
   #lastSocket = 0;
   #attempts = 0;
+  /** How many more attempts may fail after a drain before the whole server counts as stopped. */
+  #attemptsLeft = Number.POSITIVE_INFINITY;
   #pings = 0;
   #everyMs = 0;
   #seed: number;
@@ -44,6 +50,16 @@ export class Link {
   ) {
     this.#seed = seed >>> 0;
     this.lookout = new Lookout(places);
+  }
+
+  /** Whether a node has drained and no other has taken the session: the server has stopped, and has parked its matches. */
+  get isParked(): boolean {
+    return this.#attemptsLeft <= 0;
+  }
+
+  /** A node has said that it drains or stops. */
+  drained(): void {
+    this.#attemptsLeft = Math.min(this.#attemptsLeft, this.places.all.length + SPARE_ATTEMPTS);
   }
 
   nextWake(isSeated: boolean): number {
@@ -93,6 +109,7 @@ export class Link {
   opened(now: number, heartbeatMs: number, nodes: string[]): void {
     this.places.learn(nodes, this.#chance());
     this.#attempts = 0;
+    this.#attemptsLeft = Number.POSITIVE_INFINITY;
     this.heartbeatMs = heartbeatMs;
     this.phase = "open";
     this.heard(now);
@@ -120,10 +137,11 @@ export class Link {
     if (!wasOpen) {
       this.places.next();
       this.#attempts += 1;
+      this.#attemptsLeft -= 1;
     }
     // Each node is tried once before the pauses grow.
     const rounds = Math.floor(this.#attempts / this.places.all.length);
-    const pause = Math.min(FIRST_RETRY_MS * 2 ** rounds, LAST_RETRY_MS);
+    const pause = Math.min(FIRST_RETRY_MS * 2 ** rounds, this.isParked ? PARKED_RETRY_MS : LAST_RETRY_MS);
     this.#enter("waiting", now + Math.max(atLeastMs, wasOpen ? pause * this.#chance() : pause * (0.5 + this.#chance() / 2)));
   }
 

@@ -25,7 +25,7 @@ export interface MatchEvents<T extends MatchTypes> {
   data: (data: T["data"], at: number, seq: number) => void;
   /** Players joined, left, disconnected or reconnected. `match.players` is already updated. Before a `reset`, one change stands for all that were missed. */
   players: (change: Pushes["match.players"]) => void;
-  /** The match is paused for the reason `why`, or has resumed (`null`). */
+  /** The match is paused for the reason `why`, such as `parked` while the server restarts, or has resumed (`null`). */
   waiting: (why: string | null) => void;
   /** Missed outputs are no longer available: discard all local state of the match. Its published values and a full view follow. */
   reset: () => void;

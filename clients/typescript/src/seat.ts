@@ -177,6 +177,11 @@ export class Seat {
     this.#joinAt = NEVER;
   }
 
+  /** The server has stopped. A node that has sent its players on could not tell them of the pause. */
+  park(): void {
+    if (!this.#isWaiting) this.hear({ type: "match.waiting", why: "parked" });
+  }
+
   /** There will be no other connection, unless the application asks for one. */
   stop(): void {
     this.away();

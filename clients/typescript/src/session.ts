@@ -154,6 +154,11 @@ export class Session implements SeatHost {
     return this.#link.lookout.probes;
   }
 
+  /** Whether the server has stopped in order, and the session waits for its next start. */
+  get isParked(): boolean {
+    return this.#link.isParked;
+  }
+
   // What a seat asks for.
 
   ask(message: Message, then: (answer: Message) => void): void {
@@ -315,8 +320,9 @@ export class Session implements SeatHost {
       const here = places.current;
       // Another node may be ready at once; a rate counts on all of them.
       this.#lose(code === "rate_limited" ? Number(details.retry_ms ?? 0) : 0);
-      if (code === "draining") places.leave((details.nodes as string[] | undefined) ?? [], here);
-      return;
+      if (code !== "draining") return;
+      places.leave((details.nodes as string[] | undefined) ?? [], here);
+      return this.#link.drained();
     }
     if (this.now < this.#renewedAt + RENEWED_MS) return this.#stop({ code, message, details });
     this.#effects.push({ do: "close", socket: this.#link.socket }, { do: "renew" });
@@ -372,6 +378,7 @@ export class Session implements SeatHost {
         this.#refuse(waiting, reason("connection_lost", "the connection ended before the answer"));
     }
     this.#show("retrying");
+    if (this.#link.isParked) for (const seat of this.#seats.values()) seat.park();
   }
 
   /** The server gave up all that belonged to the session, so there is nothing to come back to. */
@@ -601,6 +608,7 @@ export class Session implements SeatHost {
       case "session.going_away":
         if (message.reason === "direct") return this.#offerShortcut(message.nodes ?? []);
         this.#link.places.leave(message.nodes ?? []);
+        if (message.reason === "draining" || message.reason === "shutdown") this.#link.drained();
         return this.#lose();
       case "session.replaced":
         return this.#replaced();

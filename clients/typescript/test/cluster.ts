@@ -140,11 +140,12 @@ export class Cluster {
     return 1 + this.clock.chance() ** 3 * 40;
   }
 
-  readonly fetch = async (url: string, { body, headers }: { body: string; headers: Record<string, string> }): Promise<object> => {
+  readonly fetch = async (url: string, { body, headers }: { body?: string; headers: Record<string, string> }): Promise<object> => {
     const wait = () => new Promise<void>((resolve) => this.clock.setTimeout(resolve, this.lag()));
     this.urls.push(url);
     await wait();
     if (this.hosts.get(new URL(url).host) === "dead") throw new TypeError("fetch failed");
+    if (body === undefined) return { ok: false, status: 405 };
     const answer = this.#account(url.split("/").at(-1) ?? "", JSON.parse(body), headers.authorization?.slice(7));
     await wait();
     const said = typeof answer === "string" ? new Refused(answer) : answer;

@@ -83,6 +83,7 @@ export class Visit {
 
   /** Says why the match stands still: `why` is the server's word, if it had one, and `owner` the node that runs the match. */
   silence(why, owner) {
+    if (why === "parked") return "the server restarts";
     const who = this.#isAnswered ? (owner ?? "its node") : this.game.node;
     return `${{ store: "the database", backup: "its backup" }[why] ?? who} does not answer`;
   }

@@ -38,6 +38,10 @@ namespace Rookery.Machine
         private const double RenewMs = 20_000;
         private const double FirstRetryMs = 250;
         private const double LastRetryMs = 8000;
+        // A parked match plays on as soon as its node has started, so its players must not be much later.
+        private const double ParkedRetryMs = 2000;
+        // A load balancer may still lead to the node that drains, so each address gets an attempt, and then there are so many more.
+        private const int SpareAttempts = 2;
         private const int PingsMax = 3;
         // After the network or the application came back, two pings of this length tell whether the socket survived.
         private const double ProbeMs = 1500;
@@ -48,6 +52,8 @@ namespace Rookery.Machine
         private double dueAt = double.PositiveInfinity;
         private int lastSocket;
         private int attempts;
+        // How many more attempts may fail after a drain before the whole server counts as stopped.
+        private int? attemptsLeft;
         private int pings;
         private double everyMs;
         private uint seed;
@@ -61,6 +67,9 @@ namespace Rookery.Machine
 
         /// <summary>The number of the current socket. What is heard of others is old.</summary>
         public int Socket { get; private set; }
+
+        /// <summary>Whether a node has drained and no other has taken the session: the server has stopped, and has parked its matches.</summary>
+        public bool IsParked => attemptsLeft <= 0;
 
         public double NextWake(bool isSeated) => Math.Min(dueAt, Lookout.NextWake(isSeated));
 
@@ -106,6 +115,7 @@ namespace Rookery.Machine
             Places.Learn(nodes, Chance());
             attempts = 0;
             this.heartbeatMs = heartbeatMs;
+            attemptsLeft = null;
             Phase = Phase.Open;
             Heard(now);
         }
@@ -127,6 +137,9 @@ namespace Rookery.Machine
             if (Phase == Phase.Open && pings == 0) dueAt = Math.Min(dueAt, now + everyMs);
         }
 
+        /// <summary>A node has said that it drains or stops.</summary>
+        public void Drained() => attemptsLeft ??= Places.All.Count + SpareAttempts;
+
         /// <summary>The socket is gone. A session that was open is tried again where it was; a failed attempt, elsewhere.</summary>
         public void Lost(double now, double atLeastMs = 0)
         {
@@ -136,10 +149,11 @@ namespace Rookery.Machine
             {
                 Places.Next();
                 attempts++;
+                attemptsLeft--;
             }
             // Each node is tried once before the pauses grow.
             var rounds = attempts / Places.All.Count;
-            var pause = Math.Min(FirstRetryMs * Math.Pow(2, rounds), LastRetryMs);
+            var pause = Math.Min(FirstRetryMs * Math.Pow(2, rounds), IsParked ? ParkedRetryMs : LastRetryMs);
             Enter(Phase.Waiting, now + Math.Max(atLeastMs, wasOpen ? pause * Chance() : pause * (0.5 + Chance() / 2)));
         }
 

@@ -106,6 +106,12 @@ namespace Rookery.Machine
             joinAt = Never;
         }
 
+        /// <summary>The server has stopped. A node that has sent its players on could not tell them of the pause.</summary>
+        public void Park()
+        {
+            if (!isWaiting) Hear(new Json { ["type"] = "match.waiting", ["why"] = "parked" });
+        }
+
         /// <summary>There will be no other connection, unless the application asks for one.</summary>
         public void Stop()
         {

@@ -95,7 +95,9 @@ namespace Rookery.Machine
                 var here = link.Places.Current;
                 // Another node may be ready at once; a rate counts on all of them.
                 Lose(why.Code == "rate_limited" ? why.RetryMs(0) : 0);
-                if (why.Code == "draining") link.Places.Leave(Urls(why.Details["nodes"]), here);
+                if (why.Code != "draining") return;
+                link.Places.Leave(Urls(why.Details["nodes"]), here);
+                link.Drained();
             }
             else if (Now < renewedAt + RenewedMs) Stop(why);
             else
@@ -160,6 +162,8 @@ namespace Rookery.Machine
             foreach (var seat in seats) seat.Away();
             LoseCalls();
             Show(LinkState.Retrying);
+            if (!link.IsParked) return;
+            foreach (var seat in seats) seat.Park();
         }
 
         // The server gives up all that belonged to the session, so there is nothing to come back to.

@@ -51,6 +51,7 @@ namespace Rookery.Machine
                     return false;
                 case "session.going_away":
                     link.Places.Leave(Urls(push["nodes"]));
+                    if (push["reason"].AsString() is "draining" or "shutdown") link.Drained();
                     Lose();
                     return false;
                 case "session.replaced":

@@ -216,7 +216,7 @@ pub enum MatchEvent {
     /// Players joined, left, disconnected or reconnected. Before a reset, a [`Match`](crate::Match) reports one change that stands for
     /// the joins and leaves that were missed.
     Players(PlayersChange),
-    /// The match is paused for this reason, or has resumed (`None`).
+    /// The match is paused for this reason, such as `parked` while the server restarts, or has resumed (`None`).
     Waiting(Option<String>),
     /// Missed outputs are no longer available: discard all local state of the match. Its published values and a full
     /// view follow.

@@ -35,6 +35,10 @@ const CONNECT_MS: Time = 6000;
 const RENEW_MS: Time = 20_000;
 const FIRST_RETRY_MS: Time = 250;
 const LAST_RETRY_MS: Time = 8000;
+// A parked match plays on as soon as its node has started, so its players must not be much later.
+const PARKED_RETRY_MS: Time = 2000;
+// A load balancer may still lead to the node that drains, so each address gets an attempt, and then there are so many more.
+const SPARE_ATTEMPTS: usize = 2;
 const PINGS_MAX: u32 = 3;
 // After the network came back, two pings of this length tell whether the socket survived.
 const PROBE_MS: Time = 1500;
@@ -52,6 +56,8 @@ pub(super) struct Link {
     heartbeat_ms: Time,
     due_at: Option<Time>,
     attempts: usize,
+    /// How many more attempts may fail after a drain before the whole server counts as stopped.
+    attempts_left: Option<usize>,
     pings: u32,
     ping_every_ms: Time,
     /// The next place was chosen while an attempt was made, so its failure does not choose another one.
@@ -71,6 +77,7 @@ impl Link {
             heartbeat_ms: 15_000,
             due_at: None,
             attempts: 0,
+            attempts_left: None,
             pings: 0,
             ping_every_ms: 0,
             is_chosen: false,
@@ -129,6 +136,7 @@ impl Link {
         let chance = self.chance();
         self.places.learn(nodes, chance);
         self.attempts = 0;
+        self.attempts_left = None;
         self.heartbeat_ms = heartbeat_ms;
         self.phase = Phase::Open;
         self.heard(now);
@@ -158,16 +166,32 @@ impl Link {
         self.socket = self.number();
         if !was_open {
             self.attempts += 1;
+            self.attempts_left = self.attempts_left.map(|left| left.saturating_sub(1));
             if !self.is_chosen {
                 self.places.next();
             }
         }
         // Each node is tried once before the pauses grow.
         let rounds = (self.attempts / self.places.len()).min(16);
-        let pause = (FIRST_RETRY_MS << rounds).min(LAST_RETRY_MS) as f64;
+        let longest = if self.is_parked() {
+            PARKED_RETRY_MS
+        } else {
+            LAST_RETRY_MS
+        };
+        let pause = (FIRST_RETRY_MS << rounds).min(longest) as f64;
         let chance = self.chance();
         let pause = pause * if was_open { chance } else { 0.5 + chance / 2.0 };
         self.enter(Phase::Waiting, Some(now + at_least_ms.max(pause as Time)));
+    }
+
+    /// Whether a node has drained and no other has taken the session: the server has stopped, and has parked its matches.
+    pub(super) fn is_parked(&self) -> bool {
+        self.attempts_left == Some(0)
+    }
+
+    /// A node has said that it drains or stops.
+    pub(super) fn drained(&mut self) {
+        self.attempts_left.get_or_insert(self.places.len() + SPARE_ATTEMPTS);
     }
 
     /// The current node goes away, and `nodes` take its clients.

@@ -223,6 +223,13 @@ impl Seat {
         self.set_leave_step(LeaveStep::Due);
     }
 
+    /// The server has stopped. A node that has sent its players on could not tell them of the pause.
+    pub(super) fn park(&mut self, wire: &mut Wire) {
+        if !self.is_waiting {
+            self.hear(Message::new("match.waiting").with_text("why", "parked"), wire);
+        }
+    }
+
     /// There will be no other connection, unless the application asks for one.
     pub(super) fn stop(&mut self, wire: &mut Wire) {
         self.away();

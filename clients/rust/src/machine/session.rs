@@ -313,6 +313,7 @@ impl Session {
                 let nodes = nodes.into_iter().flatten().filter_map(|node| node.as_str());
                 let nodes: Vec<String> = nodes.map(str::to_owned).collect();
                 self.wire.link.places.leave_node(here, &nodes);
+                self.wire.link.drained();
             }
             return;
         }
@@ -393,6 +394,9 @@ impl Session {
         self.seats.values_mut().for_each(Seat::away);
         self.calls.lose(&mut self.wire);
         self.show(LinkState::Retrying, None);
+        if self.wire.link.is_parked() {
+            self.seats.values_mut().for_each(|seat| seat.park(&mut self.wire));
+        }
     }
 
     /// The server gives up all that belongs to the session, so there is nothing to come back to.
@@ -446,6 +450,9 @@ impl Session {
             "session.going_away" if message.text("reason") == "direct" => self.offer_shortcut(&message.texts("nodes")),
             "session.going_away" => {
                 self.wire.link.leave(&message.texts("nodes"));
+                if matches!(message.text("reason"), "draining" | "shutdown") {
+                    self.wire.link.drained();
+                }
                 self.lose(0);
             }
             "session.replaced" => self.replaced(),
