@@ -5,7 +5,7 @@ import { State } from "../shared/state.ts";
 import { readControls } from "./controls.ts";
 import { draw, ORB } from "./draw.ts";
 import { beam, sparks, trails } from "./effects.ts";
-import { colourOf, showScores, showStatus, signIn } from "./page.ts";
+import { colourOf, showPauses, showScores, showStatus, signIn } from "./page.ts";
 
 const PLACES_SHOWN = 6;
 const NEWS_MS = 3000;
@@ -13,6 +13,7 @@ const NEWS_MS = 3000;
 const game = await signIn();
 // After a reload, this leads back to the same match.
 const match = await game.quick<Types>(name);
+showPauses(match);
 const synced = await sync(match, State);
 // The player's own ship and shots answer at once: each input acts here, as it will in the match.
 const me = synced.predictRows(["ships", "shots.by"], act);

@@ -1,8 +1,8 @@
 // The URL says where the player is, so a reload or a link leads back there: /quick, /ranked, /play/CODE or /watch/CODE.
 
-import { RookeryError } from "@rookery/client";
+import { type Match, RookeryError } from "@rookery/client";
 import { useLink, useMatch } from "@rookery/client/react";
-import { type ReactNode, useState } from "react";
+import { type ReactNode, useEffect, useState } from "react";
 import { name, type Types } from "rookery/game";
 import { game } from "./game.ts";
 import { Lobby } from "./Lobby.tsx";
@@ -80,8 +80,17 @@ function Room({ way, code }: { way: string; code: string }) {
         {leave}
       </header>
       <Table match={match} />
+      <Pause match={match} />
     </>
   );
+}
+
+/** Covers the connection's banner while the match is paused, as during a restart of the server. */
+function Pause({ match }: { match: Match<Types> }) {
+  const [why, setWhy] = useState<string | null>(null);
+  const link = useLink(game);
+  useEffect(() => match.on("waiting", setWhy), [match]);
+  return why && link !== "offline" && <output className="link">The game is paused. It continues when the server is back.</output>;
 }
 
 /** Shows a link to copy. Following it would give up the seat. */

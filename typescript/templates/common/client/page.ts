@@ -1,6 +1,6 @@
 // What is around the game: signing in, and the lines above and below the field.
 
-import { Rookery } from "@rookery/client";
+import { type Match, type MatchTypes, Rookery } from "@rookery/client";
 import { server } from "rookery/game";
 
 const COLOURS = ["#ffcf4d", "#5cc8ff", "#ff7d8a", "#8ee887", "#d49bff", "#ffa45c", "#6ff0dd", "#f2f2f2"];
@@ -30,13 +30,26 @@ export function showScores(scores: { seat: number; text: string }[]): void {
   element("scores").replaceChildren(...spans);
 }
 
+const banner = { link: "online", isPaused: false };
+
+function showBanner(change: Partial<typeof banner>): void {
+  const { link, isPaused } = Object.assign(banner, change);
+  const waiting = isPaused ? "The game is paused. It continues when the server is back." : "Reconnecting…";
+  element("link").textContent = link === "offline" ? "Offline. Reload the page." : waiting;
+  element("link").hidden = link === "online" && !isPaused;
+}
+
+/** Tells the player while the match is paused, as during a restart of the server. */
+export function showPauses<T extends MatchTypes>(match: Match<T>): void {
+  match.on("waiting", (why) => showBanner({ isPaused: why !== null }));
+  match.on("over", () => showBanner({ isPaused: false }));
+}
+
 /** Each tab is a guest of its own, and stays that guest when it is reloaded. The client reconnects by itself. */
 export async function signIn(): Promise<Rookery> {
   addEventListener("error", (event) => showStatus(event.message));
   const game = new Rookery(server, { keep: "tab" });
-  game.on("link", (state) => {
-    element("link").hidden = state === "online";
-  });
+  game.on("link", (state) => showBanner({ link: state }));
   await game.guest(new URLSearchParams(location.search).get("name") ?? BIRDS[Math.floor(Math.random() * BIRDS.length)]);
   return game;
 }

@@ -4,12 +4,13 @@ import { run } from "../shared/running.ts";
 import { State } from "../shared/state.ts";
 import type { Controls } from "../shared/types.ts";
 import { draw } from "./draw.ts";
-import { showStatus, signIn } from "./page.ts";
+import { showPauses, showStatus, signIn } from "./page.ts";
 import { leftStick, rightStick } from "./touch.ts";
 
 const game = await signIn();
 // After a reload, this leads back to the same match.
 const match = await game.quick<Types>(name);
+showPauses(match);
 const synced = await sync(match, State);
 // The own player answers at once: each input moves them here, as it will in the match. A collision is corrected and faded out.
 const me = synced.predict("runners", match.seat, run);

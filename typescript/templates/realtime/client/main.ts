@@ -4,12 +4,13 @@ import { drive, lapsOf } from "../shared/driving.ts";
 import { State } from "../shared/state.ts";
 import type { Controls } from "../shared/types.ts";
 import { draw, Sprite } from "./draw.ts";
-import { colourOf, showScores, showStatus, signIn } from "./page.ts";
+import { colourOf, showPauses, showScores, showStatus, signIn } from "./page.ts";
 import { leftStick, rightStick } from "./touch.ts";
 
 const game = await signIn();
 // After a reload, this leads back to the same match.
 const match = await game.quick<Types>(name);
+showPauses(match);
 const synced = await sync(match, State);
 // The player's own car answers at once: each input moves it here, as it will in the match.
 const me = synced.predict("racers", match.seat, drive);

@@ -2,11 +2,12 @@ import { sync } from "@rookery/client/state";
 import { name, type Types } from "rookery/game";
 import { boxesOf, freeLines, isBox, placeOf, SIDE } from "../shared/board.ts";
 import { State } from "../shared/state.ts";
-import { colourOf, element, showScores, showStatus, signIn } from "./page.ts";
+import { colourOf, element, showPauses, showScores, showStatus, signIn } from "./page.ts";
 
 const game = await signIn();
 // After a reload, this leads back to the same match.
 const match = await game.quick<Types>(name);
+showPauses(match);
 const synced = await sync(match, State);
 
 /** Where a row or column begins: lines are 1 wide, and boxes 5. */

@@ -2,7 +2,7 @@ import { sync } from "@rookery/client/state";
 import { name, type Types } from "rookery/game";
 import { State } from "../shared/state.ts";
 import { type Direction, PLACES, type Tile } from "../shared/world.ts";
-import { colourOf, element, showScores, showStatus, signIn } from "./page.ts";
+import { colourOf, element, showPauses, showScores, showStatus, signIn } from "./page.ts";
 import { leftStick, rightStick } from "./touch.ts";
 
 const TILE = 64;
@@ -21,6 +21,7 @@ const pen = element<HTMLCanvasElement>("field").getContext("2d") as CanvasRender
 const game = await signIn();
 // These stay the same objects while the player walks from zone to zone.
 const match = await game.enter<Types>(name);
+showPauses(match);
 const synced = await sync(match, State);
 
 function paint(shape: Path2D, { x, y }: Tile, fillStyle: string, label = ""): void {
