@@ -141,7 +141,7 @@ impl Hub {
     }
 
     /// Finds the owner of a match, or how the match ended, and tells its link. Returns when the link has an answer or
-    /// needs none.
+    /// needs none, or the match is parked.
     async fn find(self: Arc<Self>, match_id: MatchId) {
         let began = Instant::now();
         let (mut is_notified, mut is_warned, mut is_second) = (false, false, false);
@@ -204,6 +204,8 @@ impl Hub {
                 }
                 MatchStatus::Lost => return link.lock().end_without_owner(&Over::Lost),
                 MatchStatus::Starting => {}
+                // It may stay parked for hours, so the next look queues behind those of other matches.
+                MatchStatus::Running if row.is_parked() => return link.lock().parked(row.configuration.epoch),
                 MatchStatus::Running => {
                     let (is_leased, incarnation) = (row.is_leased(), row.incarnation);
                     let Configuration { epoch, owner, backup } = row.configuration;

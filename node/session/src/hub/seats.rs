@@ -1,7 +1,7 @@
 //! Finds the seats that a player has anywhere in the cluster, for a session that knows of none.
 //!
-//! Every node is asked, and answers from memory. That misses a match whose owner is being replaced. So while any node reports such a
-//! change, the database and the backups name the matches in which the player has been, and their next owners are waited for.
+//! Every node is asked, and answers from memory. That misses a match that is parked or whose owner is being replaced. So while any node
+//! reports that, the database and the backups name the matches in which the player has been, and their next owners are waited for.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -116,7 +116,10 @@ impl Hub {
         let is_member = |node| self.member().is_member(&node);
         while row.status.is_live() {
             let owner = &row.configuration.owner;
-            if is_member(owner.clone()) {
+            if row.is_parked() {
+                // A parked match that is asked for resumes before the others.
+                self.matches().locate(row.id, None).await.ok()?;
+            } else if is_member(owner.clone()) {
                 // This answer shows that the match runs there, so the next one has it.
                 if let Some(standing) = self.standing_at(&owner.name, row.id, player).await {
                     let request = PeerRequest::Seats { players: vec![player] };

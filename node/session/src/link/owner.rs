@@ -36,6 +36,14 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
+    /// A lookup has found the match parked under this epoch: it has no owner, and its players wait.
+    pub(crate) fn parked(&mut self, epoch: u64) {
+        if epoch >= self.route.epoch() {
+            self.route = Route::Locating { epoch };
+            self.notify_paused("parked");
+        }
+    }
+
     /// The owner was found. What was not answered is resent to it, in order.
     pub fn located(&mut self, now_ms: u64, owner: NodeLife, epoch: u64, incarnation: u64, uplink: &impl Uplink) {
         if epoch < self.route.epoch() {
