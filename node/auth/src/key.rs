@@ -10,6 +10,7 @@ use ring::rand::{SecureRandom, SystemRandom};
 use super::error::KeyError;
 
 const KEY_LEN: usize = 32;
+const FILE: &str = "auth.key";
 
 /// The key in use, and the one that is about to replace it. Both check tokens; only the first signs.
 pub struct TokenKeys {
@@ -29,7 +30,7 @@ impl TokenKeys {
     /// The key of a single node: `auth.key` in its data directory. It is created on first use, and only its owner can
     /// read it.
     pub fn of_node(data_dir: &Path) -> Result<Self, KeyError> {
-        let path = data_dir.join("auth.key");
+        let path = data_dir.join(FILE);
         let io_error = |cause| KeyError::File {
             path: path.clone(),
             cause,
@@ -58,6 +59,16 @@ impl TokenKeys {
             current: extract(&key),
             next: None,
         })
+    }
+
+    /// Returns the key of a single node if the data directory has one, and creates none.
+    pub fn left_in(data_dir: &Path) -> Option<Self> {
+        data_dir.join(FILE).exists().then(|| Self::of_node(data_dir).ok())?
+    }
+
+    /// Derives a key for another purpose than tokens from the one in use.
+    pub fn key_for(&self, purpose: &[u8]) -> [u8; KEY_LEN] {
+        derive(&self.current, purpose)
     }
 }
 

@@ -187,7 +187,17 @@ metrics! {
     );
     pub tls_certificate_expiry: IntGauge = gauge(
         "rookery_tls_certificate_expiry_timestamp_seconds",
-        "Until when the certificate counts that players are shown (tls.cert), in Unix seconds; 0 without one.",
+        "Until when the certificate counts that players are shown, in Unix seconds; 0 without one.",
+    );
+    pub tls_certificate_lifetime: IntGauge = gauge(
+        "rookery_tls_certificate_lifetime_seconds",
+        "The whole lifetime of the certificate that players are shown; 0 without one.",
+    );
+    pub acme_certificates: IntCounter = counter("rookery_acme_certificates_total", "Certificates that this node has got by ACME.");
+    pub acme_failures: IntCounter = counter("rookery_acme_failures_total", "Orders of a certificate that have failed on this node.");
+    pub acme_overdue: IntGauge = gauge(
+        "rookery_acme_overdue",
+        "1 while the certificate for tls.acme.domains is missing or due for renewal, else 0.",
     );
     peer_rtt_seconds: Histogram = histogram(
         "rookery_peer_rtt_seconds",

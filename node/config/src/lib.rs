@@ -3,6 +3,7 @@
 //! It holds what an operator wants, not the state of the running node: no socket is bound and no directory created here. No key is
 //! silently ignored: an unknown one is an error.
 
+mod acme;
 pub mod agreement;
 mod faults;
 mod game;
@@ -32,11 +33,12 @@ mod variables;
 mod tests;
 
 use std::ffi::OsString;
-use std::net::SocketAddr;
+use std::net::{Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 
 use rookery_protocol::{MatchId, NodeName};
 
+pub use acme::{AcmeSection, Domain, HttpListen, is_authority_url};
 pub use faults::{Fault, Faults, Problem, Source};
 pub use game::{GameSettings, SettingChange, SplitSettings};
 pub use key_source::KeySource;
@@ -105,7 +107,7 @@ impl Config {
         for (key, text) in sources.flags {
             raw.set(key, Source::Flag, text);
         }
-        let mut config = Self::read(raw, "", &mut faults).unwrap_or_default();
+        let mut config = Self::with_defaults(raw, &mut faults);
         rules::normalize(&mut config);
         rules::read_secret_files(&mut config, &mut faults);
         outside::read_files(&mut config, &mut faults);
@@ -126,8 +128,44 @@ impl Config {
     pub fn of_text(text: &str) -> Result<Self, Faults> {
         let mut faults = Faults::among(known_keys());
         let raw = Raw::from_text(text, &Source::File(None), &mut faults);
-        let config = Self::read(raw, "", &mut faults).unwrap_or_default();
+        let config = Self::with_defaults(raw, &mut faults);
         if faults.is_empty() { Ok(config) } else { Err(faults) }
+    }
+
+    /// Reads the keys. With domains, the listeners that are not set are those of a public server.
+    fn with_defaults(mut raw: Raw, faults: &mut Faults) -> Self {
+        let decided = acme::Decided::take(&mut raw);
+        let mut config = Self::read(raw, "", faults).unwrap_or_default();
+        if config.tls.acme.is_on() && !decided.client {
+            config.listen.client = (Ipv6Addr::UNSPECIFIED, 443).into();
+        }
+        if config.tls.acme.is_on() && !decided.datagrams {
+            config.listen.datagrams = Some(config.listen.client);
+        }
+        config
+    }
+
+    /// Whether the client listener speaks TLS, with a certificate from files or by ACME.
+    pub fn serves_tls(&self) -> bool {
+        self.tls.cert.is_some() || self.tls.acme.is_on()
+    }
+
+    /// `listen.http`, or with domains port 80 of the client listener's address.
+    pub fn http_listener(&self) -> Option<SocketAddr> {
+        match self.listen.http {
+            Some(HttpListen::At(address)) => Some(address),
+            Some(HttpListen::Off) => None,
+            None => (self.tls.acme.is_on()).then(|| SocketAddr::new(self.listen.client.ip(), 80)),
+        }
+    }
+
+    /// `advertise.client`, or the URL of the first domain.
+    fn public_client(&self, port: u16) -> Option<String> {
+        let of_domain = self.tls.acme.domains.first().map(|domain| match port {
+            443 => format!("https://{}", domain.host()),
+            port => format!("https://{}:{port}", domain.host()),
+        });
+        self.advertise.client.clone().or(of_domain)
     }
 
     /// The effective configuration as TOML, including values that are derived from other keys. Secrets are masked.
@@ -139,10 +177,15 @@ impl Config {
         if let Some(Ok(source)) = self.issuer_keys() {
             config.auth.key = Some(source.to_string().into());
         }
-        let table = match config.show() {
+        let mut table = match config.show() {
             Some(toml::Value::Table(table)) => table,
             Some(_) | None => toml::Table::new(),
         };
+        if self.tls.acme.is_on()
+            && let Some(toml::Value::Table(listen)) = table.get_mut("listen")
+        {
+            listen.entry("datagrams").or_insert("off".into());
+        }
         toml::to_string_pretty(&table).expect("tables of strings, numbers and lists are TOML")
     }
 
@@ -220,17 +263,15 @@ impl Config {
     /// The address of the client listener that players and other nodes are told, given the address that it is bound to:
     /// `host:port`, or the URL in `advertise.client`.
     pub fn advertised_client(&self, bound: SocketAddr) -> String {
-        self.advertise
-            .client
-            .clone()
+        self.public_client(bound.port())
             .unwrap_or_else(|| reachable(bound).to_string())
     }
 
     /// The `host:port` for datagrams that players are told, given the address that their listener is bound to.
     pub fn advertised_datagrams(&self, bound: SocketAddr) -> String {
         let of_client = || {
-            let client = self.advertise.client.as_deref().filter(|_| !bound.ip().is_loopback())?;
-            let authority = client.split_once("://").map_or(client, |(_, rest)| rest);
+            let client = self.public_client(bound.port()).filter(|_| !bound.ip().is_loopback())?;
+            let authority = client.split_once("://").map_or(client.as_str(), |(_, rest)| rest);
             let url = url::Url::parse(&format!("https://{authority}")).ok()?;
             Some(format!("{}:{}", url.host()?, bound.port()))
         };
@@ -254,7 +295,7 @@ impl Config {
             };
             return format!("{scheme}://{}", rest.trim_end_matches('/'));
         }
-        let scheme = if self.tls.cert.is_some() { "https" } else { "http" };
+        let scheme = if self.serves_tls() { "https" } else { "http" };
         format!("{scheme}://{advertised}")
     }
 }

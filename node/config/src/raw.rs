@@ -127,6 +127,26 @@ impl Raw {
         };
     }
 
+    /// The keys of a table.
+    pub(super) fn keys(&mut self) -> Option<&mut BTreeMap<String, Raw>> {
+        match &mut self.node {
+            Node::Table(table) => Some(table),
+            Node::Toml(_) | Node::Text(_) => None,
+        }
+    }
+
+    /// Whether this value turns a listener off.
+    pub(super) fn is_off(&self) -> bool {
+        match &self.node {
+            Node::Text(text) | Node::Toml(toml::Value::String(text)) => {
+                let word = super::urls::unquoted(text.trim()).to_ascii_lowercase();
+                matches!(word.as_str(), "off" | "false" | "no" | "none")
+            }
+            Node::Toml(value) => value.as_bool() == Some(false),
+            Node::Table(_) => false,
+        }
+    }
+
     /// The kind of this value, for error messages.
     pub(super) fn kind(&self) -> &'static str {
         match &self.node {

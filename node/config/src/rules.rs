@@ -30,6 +30,7 @@ pub const SECRET_BYTES_MIN: usize = 32;
 
 /// Normalizes settings that have several spellings: addresses, origins, and the schemes of URLs.
 pub(super) fn normalize(config: &mut Config) {
+    config.tls.acme.normalize();
     for hosts in [&mut config.cluster.seeds, &mut config.cluster.dns] {
         let items = hosts.iter().flat_map(|text| list_items(text, true));
         *hosts = items.map(str::to_owned).collect();
@@ -96,6 +97,7 @@ pub(super) fn check(config: &Config, faults: &mut Faults) {
     check_cluster(config, faults);
     check_certificates(config, faults);
     check_listeners(config, faults);
+    check_acme(config, faults);
     check_files(config, faults);
     check_page_dir(config, faults);
     if let Some(fault) = page_fallback_fault(config) {
@@ -335,6 +337,19 @@ fn check_listeners(config: &Config, faults: &mut Faults) {
             let (shown, example) = (urls::mask(collector), "http://collector:4318");
             faults.rule("telemetry.otlp", format!("`{shown}` is no URL such as `{example}`"));
         }
+    }
+}
+
+fn check_acme(config: &Config, faults: &mut Faults) {
+    config.tls.acme.check(faults);
+    if config.tls.acme.is_on() && config.tls.cert.is_some() {
+        faults.rule("tls.acme.domains", "`tls.cert` is set too; keep one of the two");
+    }
+    if config.http_listener().is_some() && !config.serves_tls() {
+        faults.rule(
+            "listen.http",
+            "redirects to HTTPS, so it needs `tls.acme.domains` or `tls.cert`",
+        );
     }
 }
 

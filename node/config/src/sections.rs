@@ -10,6 +10,7 @@ use std::time::Duration;
 use ipnet::IpNet;
 use rookery_protocol::NodeName;
 
+use super::acme::{AcmeSection, HttpListen};
 use super::outside::{EndpointsSection, HooksSection, JobsSection};
 use super::providers::ProvidersSection;
 use super::reads::ReadsSection;
@@ -170,11 +171,15 @@ words! {
 section! {
     /// Where this node listens. Port 0 takes a free port, which the ready line names.
     ListenSection {
-        /// Players: HTTP and WebSocket.
+        /// Players: HTTP and WebSocket. With `tls.acme.domains` the default is `[::]:443`: all addresses of IPv4 and IPv6.
         client: SocketAddr = SocketAddr::from(([127, 0, 0, 1], 7700)),
         /// Players' [datagrams](datagrams.md): WebTransport over UDP, such as `0.0.0.0:7700`. A lost packet then holds up no game. Players
-        /// must reach this port of this very node; those who cannot stay on their WebSocket. Off when it is not set.
+        /// must reach this port of this very node; those who cannot stay on their WebSocket. The default is `off`, or with
+        /// `tls.acme.domains` the address of `listen.client`.
         datagrams: Option<SocketAddr> = None,
+        /// Plain HTTP, which redirects to HTTPS and answers a certificate authority's challenges. The default is `off`, or with
+        /// `tls.acme.domains` port 80 at the address of `listen.client`.
+        http: Option<HttpListen> = None,
         /// Other nodes: QUIC over UDP.
         peer: SocketAddr = SocketAddr::from(([127, 0, 0, 1], 7701)),
         /// Operators: HTTP. Off loopback it needs `ops.token`.
@@ -202,7 +207,8 @@ section! {
 section! {
     /// What others are told, where that differs from what is listened on (a proxy, NAT, or `0.0.0.0`).
     AdvertiseSection {
-        /// Where players reach this node: `host:port`, or a URL where a proxy speaks TLS for it. From `listen.client` when it is not set.
+        /// Where players reach this node: `host:port`, or a URL where a proxy speaks TLS for it. From the first of
+        /// `tls.acme.domains` and `listen.client` when it is not set.
         client: Option<String> = None,
         /// Where players' datagrams reach this node: `host:port`. When it is not set, it is the port of `listen.datagrams` on the host of
         /// `advertise.client`, or else on its own address.
@@ -229,12 +235,13 @@ section! {
 }
 
 section! {
-    /// TLS for players, served by the node itself. Both keys or neither. The files are looked at every 2 s; a change needs no restart.
+    /// TLS for players, served by the node itself: by ACME, or from two files. The files are looked at every 2 s; a change needs no restart.
     TlsSection {
         /// The certificate chain, a PEM file.
         cert: Option<PathBuf> = None,
         /// Its private key, a PEM file.
         key: Option<PathBuf> = None,
+        acme: AcmeSection = AcmeSection::default(),
     }
 }
 

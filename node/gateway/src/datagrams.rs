@@ -1,7 +1,7 @@
 //! The listener for WebTransport. It offers each session that asks a ticket, and ties the connection that shows it to that session's socket
 //! (`link`). What a connection may do until then is in `admission`.
 
-mod admission;
+pub(crate) mod admission;
 mod certificates;
 mod counters;
 pub(crate) mod link;

@@ -23,6 +23,7 @@ pub mod outbox;
 mod poller;
 pub mod proxies;
 mod proxy_protocol;
+pub mod redirect;
 pub mod renewal;
 pub mod settings;
 mod shared_socket;

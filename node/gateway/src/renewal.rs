@@ -26,6 +26,8 @@ pub struct Renewal {
     resolver: Arc<CertificateResolver>,
     /// `rookery_tls_certificate_expiry_timestamp_seconds`
     expiry: IntGauge,
+    /// `rookery_tls_certificate_lifetime_seconds`
+    lifetime: Option<IntGauge>,
 }
 
 /// The paths of the certificate and its key.
@@ -64,7 +66,28 @@ impl Renewal {
             applied: Ok((cert, key)),
             resolver: CertificateResolver::new(&pair),
             expiry,
+            lifetime: None,
         })
+    }
+
+    /// Also reports the certificate's whole lifetime, in seconds.
+    #[must_use]
+    pub fn with_lifetime(mut self, lifetime: IntGauge) -> Self {
+        self.lifetime = Some(lifetime);
+        self.report_lifetime();
+        self
+    }
+
+    fn report_lifetime(&self) {
+        let Some(lifetime) = &self.lifetime else { return };
+        let key = self.resolver.current();
+        let leaf = key
+            .cert
+            .first()
+            .and_then(|leaf| x509_parser::parse_x509_certificate(leaf).ok());
+        lifetime.set(leaf.map_or(0, |(_, leaf)| {
+            leaf.validity.not_after.timestamp() - leaf.validity.not_before.timestamp()
+        }));
     }
 
     /// The certificate for the listener. It changes when the files do.
@@ -115,6 +138,7 @@ impl Renewal {
             Ok(pair) => {
                 self.resolver.replace(&pair);
                 self.expiry.set(expiry_seconds(&pair));
+                self.report_lifetime();
                 info!(
                     not_after_s = pair.not_after_s,
                     "the players' changed certificate is in use"

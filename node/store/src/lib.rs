@@ -8,6 +8,7 @@
 //!
 //! Every operation has a timeout. After a timeout it is unknown whether the operation happened, so all writes here may be repeated.
 
+mod acme;
 mod audit;
 pub mod boards;
 mod by_clock;
@@ -77,6 +78,7 @@ pub use rookery_database::ranking::{HostWatch, outranks};
 pub use rookery_database::text::is_storable;
 pub use rookery_database::{Observe, Outage, StoreError, StoreOptions, copy, migrate};
 
+pub use self::acme::AcmeRow;
 pub use self::audit::{AuditQuery, AuditRow};
 pub use self::boards::SeenScore;
 pub use self::chat::{ChannelView, ChatSweep, Line, NewLine, WrittenLine};

@@ -2,6 +2,7 @@
 
 /// All operation names, so that a metric can have all its series from the start.
 pub const OPERATIONS: &[&str] = &[
+    "acme",
     "acquire_lease",
     "append_audit",
     "append_line",

@@ -55,6 +55,7 @@ macro_rules! pulse {
                      union all select max(erased_at) from erased_players where cause <> 'expiry') as changes"
             ),
             sign!(2048, "renames", "select max(renamed_at) from players where renamed_at is not null"),
+            sign!(65536, "acme", "select sum(revision + 1) from acme_state"),
             sign!(4, "operators", "select sum(created_at + 1) from operator_tokens"),
             sign!(8, "publications", "select sum(published_at + 1) from module_heads"),
             sign!(

@@ -122,6 +122,7 @@ suite! {
     a_superseded_life_cannot_renew,
 }
 
+mod acme;
 mod boards;
 mod chat;
 mod commits;

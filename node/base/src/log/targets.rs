@@ -17,6 +17,7 @@ const PATHS: &[(&str, &str)] = &[
     ("rookery_auth", "rookery::players::auth"),
     ("rookery_backend", "rookery::backend"),
     ("rookery_base", "rookery::base"),
+    ("rookery_certificates", "rookery::certificates"),
     ("rookery_cli", "rookery::tools::cli"),
     ("rookery_cluster::context", "rookery::base::context"),
     ("rookery_cluster::retry", "rookery::base::retry"),

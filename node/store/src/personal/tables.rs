@@ -190,6 +190,7 @@ pub const TABLES: &[Table] = &[
         find: Sql::both("select job as id, (select data from jobs where id = job) as data from webhook_players where player = $1 limit 20"),
     }]),
 
+    impersonal("acme_state"),
     impersonal("board_marks"),
     impersonal("board_moves"),
     impersonal("boards"),

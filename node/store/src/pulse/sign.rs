@@ -22,6 +22,8 @@ pub enum Sign {
     Access,
     /// When a player's name was last changed.
     Renames,
+    /// Changes with the state of certificates by ACME.
+    Acme,
     /// The sum of [`OperatorRow::mark`](crate::OperatorRow::mark).
     Operators,
     /// Changes whenever a name gets another version, or is removed.
@@ -49,6 +51,7 @@ impl Sign {
             Self::Parked => (65536, "parked"),
             Self::Access => (2, "access"),
             Self::Renames => (2048, "renames"),
+            Self::Acme => (65536, "acme"),
             Self::Operators => (4, "operators"),
             Self::Publications => (8, "publications"),
             Self::Schedules => (16, "schedules"),
