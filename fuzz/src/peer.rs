@@ -147,6 +147,8 @@ pub(super) fn request_seeds() -> Vec<Vec<u8>> {
         json!({"End": {"target": MATCH}}),
         json!({"Move": {"target": MATCH, "to": "n2", "cause": "Drain"}}),
         json!({"Prepare": {"digest": digest}}),
+        json!({"PrepareRelease": {"digest": digest, "chunks": [digest], "signature": "AAAA"}}),
+        json!("LoadReleases"),
         json!({"Take": {"target": MATCH, "epoch": 2, "piece": 0, "pieces": 1, "bytes": [1, 2, 3]}}),
         json!({"Kick": {"target": MATCH, "player": PLAYER, "reason": "spam"}}),
         json!({"Drain": {"deadline_ms": 25_000}}),

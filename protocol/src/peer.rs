@@ -512,6 +512,14 @@ pub enum PeerRequest {
     Reserve(backfill::Reservation),
     /// The trouble of each module on the receiver.
     Trouble,
+    /// Compile the module that these stored chunks make up: a release with it is about to be activated.
+    PrepareRelease {
+        digest: Digest,
+        chunks: Vec<Digest>,
+        signature: Option<String>,
+    },
+    /// The releases have changed. Answered when the receiver serves them.
+    LoadReleases,
 }
 
 /// The answer to [`PeerRequest::Holdings`].
@@ -660,6 +668,8 @@ pub enum PeerAnswer {
     Vacancies(Vec<backfill::Vacancy>),
     Sessions(Vec<players::PlayerSession>),
     Trouble(Vec<crate::trouble::ModuleTrouble>),
+    /// What the receiver does not take from the active release, in sentences for an operator.
+    ReleasesLoaded(Vec<String>),
 }
 
 /// Whether a player has a seat in a match, as its owner knows.

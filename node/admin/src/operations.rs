@@ -33,6 +33,7 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::insight::MatchProfile;
 use rookery_protocol::peer::{self, MoveCause, PeerAnswer, PeerRequest};
 use rookery_protocol::{Digest, MatchId, NodeName, PlayerId};
+use rookery_releases::Deployer;
 use rookery_runtime::wasm::Manifest;
 use rookery_services::content::Item;
 use rookery_services::dispatch::Services;
@@ -90,6 +91,7 @@ pub struct Operator {
     tokens: Arc<Tokens>,
     audit: Arc<Audit>,
     players: Option<Arc<Players>>,
+    deployer: Option<Arc<Deployer>>,
 }
 
 impl Operator {
@@ -104,6 +106,7 @@ impl Operator {
             tokens,
             audit,
             players: None,
+            deployer: None,
         }
     }
 
@@ -118,6 +121,13 @@ impl Operator {
     #[must_use]
     pub fn with_players(mut self, players: Arc<Players>) -> Self {
         self.players = Some(players);
+        self
+    }
+
+    /// Serves the routes of releases too.
+    #[must_use]
+    pub fn with_deployer(mut self, deployer: Arc<Deployer>) -> Self {
+        self.deployer = Some(deployer);
         self
     }
 
@@ -316,6 +326,7 @@ impl Operations for Operator {
             nodes,
             local,
             silent,
+            release: self.deployer.as_ref().and_then(|deployer| deployer.releases().active()),
             lost_writes: self
                 .parts
                 .context
@@ -560,6 +571,11 @@ impl Operations for Operator {
 
     async fn rebalance(&self) -> Result<Rebalanced, Refusal> {
         self.parts.balancer.round().await
+    }
+
+    fn deployer(&self) -> Result<&Deployer, Refusal> {
+        let none = || Refusal::new(ErrorCode::Unavailable, "no releases are served here");
+        self.deployer.as_deref().ok_or_else(none)
     }
 
     fn social(&self) -> Option<&Social> {

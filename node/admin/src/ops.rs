@@ -25,6 +25,8 @@ mod operations;
 pub mod operators;
 mod orders;
 pub mod players;
+pub mod public;
+mod releases;
 mod request;
 pub mod social;
 pub mod state;
@@ -70,6 +72,7 @@ fn declared<O: Operations>(metrics: Arc<Metrics>) -> api::Api<O> {
         .merge(state::api())
         .merge(timeline::api())
         .merge(modules::api())
+        .merge(releases::api())
         .merge(functions::api())
         .merge(counters::api())
         .merge(jobs::api())

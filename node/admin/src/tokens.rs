@@ -131,8 +131,25 @@ impl Tokens {
 
     /// Finds the holder of a token. One that was just made through another node is found too.
     pub(crate) async fn holder(&self, token: &str) -> Result<Holder, NoHolder> {
-        let hash = hash(token);
-        let find = || self.known.borrow().by_hash.get(&hash).cloned();
+        self.holder_of(&[hash(token), release_hash(token)]).await
+    }
+
+    /// Finds the holder of a token of the class `release`. Any other token is unknown here.
+    pub(crate) async fn release_holder(&self, token: &str) -> Result<Holder, NoHolder> {
+        self.holder_of(&[release_hash(token)]).await
+    }
+
+    /// Whether the copy has this token of the class `release`.
+    pub(crate) fn has_release_token(&self, token: &str) -> bool {
+        self.known.borrow().by_hash.contains_key(&release_hash(token))
+    }
+
+    async fn holder_of(&self, hashes: &[String]) -> Result<Holder, NoHolder> {
+        let find = || {
+            hashes
+                .iter()
+                .find_map(|hash| self.known.borrow().by_hash.get(hash).cloned())
+        };
         if find().is_none() {
             self.catch_up().await;
         }
@@ -168,6 +185,11 @@ pub(crate) fn draw() -> String {
 /// The form in which a token is stored. With 256 random bits it needs neither a salt nor a slow hash.
 pub(crate) fn hash(token: &str) -> String {
     hex(digest::digest(&digest::SHA256, token.as_bytes()).as_ref())
+}
+
+/// The form in which a token of the class `release` is stored. A node of 0.3.0 does not find it, and so grants it nothing at all.
+pub(crate) fn release_hash(token: &str) -> String {
+    format!("release:{}", hash(token))
 }
 
 /// Reads the classes of a row. Those of a later version give no rights here.

@@ -1,7 +1,7 @@
 // The fields of the operators' API that the console reads. `GET /v1/openapi.json` describes all of them.
 
 declare namespace Api {
-  type Class = "view" | "moderate" | "deploy" | "erase";
+  type Class = "view" | "moderate" | "deploy" | "erase" | "release";
   type Operator = { name: string; classes: Class[]; root: boolean };
   type NamedOperator = { name: string; classes: Class[]; created_at: number; expires_at?: number | null };
   type AuditEntry = {

@@ -27,7 +27,7 @@ use rookery_protocol::trouble::TroubleKind;
 use families::{CALL_SECONDS, Families, GATHER_SECONDS, LATE_SECONDS, TRIP_SECONDS, WAIT_SECONDS};
 pub use labels::{
     CallOutcome, CommitOutcome, DiscoverySource, MeshLimit, ModuleFault, ModuleWork, MoveReason, ParkingOutcome,
-    PauseReason, Publishing, RateClass, ResumedFrom, SaveOutcome, UpgradeOutcome,
+    PauseReason, Publishing, RateClass, ReleaseOutcome, ResumedFrom, SaveOutcome, UpgradeOutcome,
 };
 use labels::{DIRECTIONS, DirectoryKind, GroupPlace, LOOKUP_ANSWERS, MEMBER_STATES, PROBES, ROLES, ZONE_STATES};
 pub use labels::{EndpointOutcome, HookOutcome, JobOutcome, OpsRefusal, ProviderOutcome, ReadOutcome};
@@ -543,6 +543,16 @@ metrics! {
         "for",
         ModuleWork::LABELS,
     );
+    pub release_active: IntGauge = gauge(
+        "rookery_release_active",
+        "The number of the release that this node serves; 0 without one, and -1 if it refuses the active one.",
+    );
+    release_activations: IntCounterVec = counters_from(
+        "rookery_release_activations_total",
+        "Deploys and rollbacks through this node, by what came of them.",
+        "outcome",
+        ReleaseOutcome::LABELS,
+    );
     pub modules_compiled: IntGauge = gauge("rookery_modules_compiled", "Modules that this node has compiled in memory.");
     pub modules_waiting: IntGauge = gauge("rookery_modules_waiting", "Modules that this node has still to compile ahead of their use.");
     pub modules_outdated: IntGauge = gauge(
@@ -949,6 +959,10 @@ impl Metrics {
 
     pub fn match_moved(&self, reason: MoveReason) {
         self.matches_moved.with_label_values(&[reason.label()]).inc();
+    }
+
+    pub fn release_activation(&self, outcome: ReleaseOutcome) {
+        self.release_activations.with_label_values(&[outcome.label()]).inc();
     }
 
     pub fn publishing(&self, outcome: Publishing) {

@@ -56,8 +56,15 @@ impl Status {
 
 fn print(cluster: &ClusterView, queues: &Result<Vec<QueueView>, Refusal>, verbose: bool) -> String {
     let leader = cluster.leader.as_deref().unwrap_or("none");
+    let release = cluster
+        .release
+        .as_ref()
+        .map_or(String::new(), |release| match &release.refused {
+            None => format!(", release {}", release.number),
+            Some(why) => format!(", release {} is not served: {why}", release.number),
+        });
     let mut parts = vec![
-        format!("cluster {}, leader {leader}", cluster.cluster),
+        format!("cluster {}, leader {leader}{release}", cluster.cluster),
         nodes_table(&cluster.nodes, verbose),
     ];
     let mut problems: Vec<String> = cluster.nodes.iter().filter_map(problem).collect();

@@ -38,7 +38,7 @@ enum OperatorCommand {
 struct Add {
     /// The name of the person or program, which the audit log shows.
     name: String,
-    /// Its classes, with commas: view, moderate, deploy, erase. None includes another.
+    /// Its classes, with commas: view, moderate, deploy, erase. None includes another. Or release alone, for `rookery deploy`.
     #[arg(
         long = "class",
         alias = "classes",

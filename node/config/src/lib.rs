@@ -16,6 +16,7 @@ mod reachable;
 mod reads;
 mod record;
 mod reference;
+mod releases;
 mod rules;
 mod secrets;
 mod sections;
@@ -50,6 +51,7 @@ pub use postgres_hosts::PostgresHosts;
 pub use providers::{Provider, ProviderKind, ProvidersSection, SteamRefusal};
 pub use reads::{PublicRead, ReadsSection};
 pub use record::RecordShare;
+pub use releases::ReleasesSection;
 pub use rules::{CONTENT_BYTES_MAX, MODULE_BYTES_MAX, SECRET_BYTES_MIN};
 pub use sections::{
     AdvertiseSection, AuthSection, BackendSection, ClusterSection, Config, DrainSection, LimitsSection, ListenSection,
@@ -115,6 +117,7 @@ impl Config {
         rules::check(&config, &mut faults);
         outside::check(&config, &mut faults);
         config.reads.check(&mut faults);
+        config.releases.check(&mut faults);
         providers::check(&config, &mut faults);
         if faults.is_empty() {
             Ok((config, faults.warnings().to_vec()))

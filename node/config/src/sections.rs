@@ -15,6 +15,7 @@ use super::outside::{EndpointsSection, HooksSection, JobsSection};
 use super::providers::ProvidersSection;
 use super::reads::ReadsSection;
 use super::record::RecordShare;
+use super::releases::ReleasesSection;
 use super::setting::{section, words};
 use super::social::SocialSection;
 use super::tables::{Module, Queue, World};
@@ -36,6 +37,7 @@ section! {
         limits: LimitsSection = LimitsSection::default(),
         matches: MatchesSection = MatchesSection::default(),
         modules: ModulesSection = ModulesSection::default(),
+        releases: ReleasesSection = ReleasesSection::default(),
         backend: BackendSection = BackendSection::default(),
         queues: QueuesSection = QueuesSection::default(),
         worlds: WorldsSection = WorldsSection::default(),
@@ -352,7 +354,7 @@ section! {
         module: Size = Size::mib(64),
         /// Names of published modules.
         modules: u32 = 1_000,
-        /// Versions of one module; `rookery module remove` makes room. Raise it where every build is published.
+        /// Versions of one module, without those of releases; `rookery module remove` makes room. Raise it where every build is published.
         module_versions: u32 = 200,
         /// What components may take together that every node compiles ahead of their use, the newest version of each name; compiled code
         /// takes two to four times as much memory. What is over it is compiled when a match first needs it. Lower it where nodes have

@@ -1,4 +1,4 @@
-//! Signatures of modules: ed25519 signatures over a component's digest, and the keys that a cluster trusts.
+//! Signatures of modules and releases: ed25519 signatures over a digest, and the keys that a cluster trusts.
 //!
 //! A signature proves that the holder of a key approved exactly these bytes. It does not prove that they are the newest
 //! version: whoever can write to the store can make an older signed version the newest one of its name. Each node
@@ -19,8 +19,9 @@ use rustls_pki_types::pem::PemObject;
 
 use crate::text::pem;
 
-/// The prefix of everything that is signed, so that a signature made for another purpose is not valid for a module.
+/// The prefixes of what is signed, so that a signature made for one purpose is not valid for another.
 const DOMAIN: &[u8] = b"rookery module signature 1\0";
+const RELEASE_DOMAIN: &[u8] = b"rookery release signature 1\0";
 
 const PUBLIC_KEY_LEN: usize = 32;
 const SIGNATURE_LEN: usize = 64;
@@ -28,6 +29,11 @@ const SIGNATURE_LEN: usize = 64;
 /// The bytes that are signed for the component with this digest.
 fn message(component: &Digest) -> Vec<u8> {
     [DOMAIN, &component.0].concat()
+}
+
+/// The bytes that are signed for the release whose manifest has this digest.
+fn release_message(manifest: &Digest) -> Vec<u8> {
+    [RELEASE_DOMAIN, &manifest.0].concat()
 }
 
 /// A public key that is trusted to sign modules, as listed in `modules.keys`.
@@ -41,9 +47,9 @@ impl PublicKey {
         KeyId(*id)
     }
 
-    fn has_signed(&self, component: &Digest, signature: &Signature) -> bool {
+    fn has_signed(&self, message: &[u8], signature: &Signature) -> bool {
         let key = UnparsedPublicKey::new(&ED25519, &self.0);
-        key.verify(&message(component), &signature.0).is_ok()
+        key.verify(message, &signature.0).is_ok()
     }
 }
 
@@ -134,12 +140,25 @@ impl Keys {
         component: &Digest,
         signatures: impl IntoIterator<Item = &'a Signature>,
     ) -> Result<Option<KeyId>, Untrusted> {
+        self.check_message(&message(component), signatures)
+    }
+
+    /// Checks whether a signature allows the release whose manifest has this digest.
+    pub fn check_release(&self, manifest: &Digest, signature: Option<&Signature>) -> Result<Option<KeyId>, Untrusted> {
+        self.check_message(&release_message(manifest), signature)
+    }
+
+    fn check_message<'a>(
+        &self,
+        message: &[u8],
+        signatures: impl IntoIterator<Item = &'a Signature>,
+    ) -> Result<Option<KeyId>, Untrusted> {
         if !self.are_set() {
             return Ok(None);
         }
         let mut untrusted = Untrusted::Unsigned;
         for signature in signatures {
-            if let Some(key) = self.0.iter().find(|key| key.has_signed(component, signature)) {
+            if let Some(key) = self.0.iter().find(|key| key.has_signed(message, signature)) {
                 return Ok(Some(key.id()));
             }
             untrusted = Untrusted::OtherKey;
@@ -212,7 +231,15 @@ impl SigningKey {
     }
 
     pub fn sign(&self, component: &Digest) -> Signature {
-        let signature = self.0.sign(&message(component));
+        self.sign_message(&message(component))
+    }
+
+    pub fn sign_release(&self, manifest: &Digest) -> Signature {
+        self.sign_message(&release_message(manifest))
+    }
+
+    fn sign_message(&self, message: &[u8]) -> Signature {
+        let signature = self.0.sign(message);
         Signature(
             signature
                 .as_ref()

@@ -48,6 +48,8 @@ use super::writers::Writers;
 const HEADER_WITHIN: Duration = Duration::from_secs(10);
 /// The time limit for a request with its body and answer. Does not apply to sockets.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+/// The time limit for the routes of releases, which upload and compile. They refuse a stranger before they read a body.
+const RELEASES_WITHIN: Duration = Duration::from_secs(300);
 /// Accepting fails when there are no more file descriptors. Without a pause it would be retried in a busy loop.
 const ACCEPT_AGAIN_AFTER: Duration = Duration::from_millis(100);
 /// How long HTTP requests in progress may take when the server stops.
@@ -56,6 +58,10 @@ const STOP_WITHIN: Duration = Duration::from_secs(5);
 const CROWD: usize = 100;
 /// How long a browser may cache the answer to a preflight.
 const PREFLIGHT_SECONDS: &str = "600";
+
+/// The extension of a request that has left its client over TLS.
+#[derive(Debug, Clone, Copy)]
+pub struct Encrypted;
 
 /// Serves clients until `shutdown`, then closes every socket with 1001 and returns when all are closed. Handlers in
 /// `routes` get the client's address as `ConnectInfo<SocketAddr>`.
@@ -359,10 +365,18 @@ where
             .client_addresses
             .of_request(self.client.peer, request.headers());
         request.extensions_mut().insert(ConnectInfo(client));
+        let Settings { proxies, tls, .. } = &*self.server.settings;
+        if proxies.is_encrypted(self.client.peer, request.headers(), tls.is_some()) {
+            request.extensions_mut().insert(Encrypted);
+        }
+        let within = match request.uri().path().starts_with("/v1/releases") {
+            true => RELEASES_WITHIN,
+            false => ANSWER_WITHIN,
+        };
         let answer = self.server.routes.call(request);
         Box::pin(async move {
             let _busy = busy;
-            let Ok(answered) = timeout(ANSWER_WITHIN, answer).await else {
+            let Ok(answered) = timeout(within, answer).await else {
                 let late = Refusal::new(ErrorCode::Unavailable, "this took too long");
                 return Ok(refusal(StatusCode::SERVICE_UNAVAILABLE, &late));
             };

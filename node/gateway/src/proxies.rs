@@ -32,6 +32,19 @@ impl Proxies {
         self.proxy_protocol && self.is_trusted(peer.ip())
     }
 
+    /// Whether a request has left its client over TLS. The `X-Forwarded-Proto` of a trusted proxy decides, and without that the
+    /// connection to this node.
+    pub fn is_encrypted(&self, peer: SocketAddr, headers: &HeaderMap, has_tls: bool) -> bool {
+        let lines = headers.get_all("x-forwarded-proto").into_iter();
+        let mut hops = lines
+            .flat_map(|line| line.as_bytes().split(|byte| *byte == b','))
+            .peekable();
+        match self.is_trusted(peer.ip()) && hops.peek().is_some() {
+            true => hops.all(|hop| hop.trim_ascii().eq_ignore_ascii_case(b"https")),
+            false => has_tls,
+        }
+    }
+
     /// The address of a request's client: `peer`, or the one that trusted proxies name. Each proxy appends the address
     /// from which it got the request. So the list is read from its end, and the first address that is not a trusted
     /// proxy's is the client's. What comes before it was written by the client.

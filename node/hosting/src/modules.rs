@@ -34,9 +34,11 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::wasm::limits::lack_of_memory;
 use rookery_runtime::wasm::module::Hashed;
 use rookery_runtime::wasm::{Engine, Manifest, Module, ModuleError};
+use rookery_store::boards::Definitions;
 use rookery_store::{ModuleLimits, ModulePut, ModuleRemoval, ModuleRow, NewModule, NewSignature, Store, StoreError};
 use tokio::sync::{Notify, OnceCell, oneshot};
 
+pub use self::boards::refusal as refusal_of_boards;
 use self::serving::Serving;
 use crate::declared::Declared;
 
@@ -74,8 +76,16 @@ pub struct Publication {
     pub signature: Option<String>,
 }
 
+/// A component that may be published.
+pub struct Checked {
+    pub module: Module,
+    pub new: NewModule,
+    /// Its leaderboards.
+    pub declared: Definitions,
+}
+
 /// The names of the nodes that are of earlier versions, by what they lack.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct OlderNodes {
     /// These have no synced state either.
     pub without_backend: Vec<String>,
@@ -387,14 +397,13 @@ impl Modules {
         published
     }
 
-    async fn take_in(&self, publication: Publication, older: &OlderNodes) -> Result<Module, Refusal> {
+    /// Checks and compiles a component as a publication does, and stores nothing.
+    ///
+    /// # Errors
+    /// `too_large`, `module.unsigned`, `module.invalid` with the reason, or `unavailable`.
+    pub async fn check(&self, publication: Publication, older: &OlderNodes) -> Result<Checked, Refusal> {
         let Publication { component, signature } = publication;
-        let Rules {
-            keys,
-            bytes_max,
-            limits,
-            ..
-        } = &self.inner.rules;
+        let Rules { keys, bytes_max, .. } = &self.inner.rules;
         if component.len() as u64 > *bytes_max {
             let message = format!(
                 "the component has {} bytes, and the most is {bytes_max} (limits.module): build it for release and \
@@ -457,6 +466,19 @@ impl Modules {
             }),
         };
         let declared = self.boards_in(manifest);
+        Ok(Checked { module, new, declared })
+    }
+
+    /// Keeps a checked module in memory for its first use. One that is not published is dropped within a minute.
+    pub fn keep(&self, module: &Module) {
+        self.compiled()
+            .entry(module.digest())
+            .or_insert_with(|| Arc::new(OnceCell::new_with(Some(module.clone()))));
+    }
+
+    async fn take_in(&self, publication: Publication, older: &OlderNodes) -> Result<Module, Refusal> {
+        let Checked { module, new, declared } = self.check(publication, older).await?;
+        let (manifest, limits) = (module.manifest(), &self.inner.rules.limits);
         let put = self.inner.store.put_module_with(&new, *limits, &declared).await;
         let put = put.map_err(|error| unavailable(&error))?;
         let too_many = |what: &str, key: &str, limit: u32| {
@@ -476,9 +498,7 @@ impl Modules {
                 return too_many(&what, "module_versions", limits.versions_max);
             }
         }
-        self.compiled()
-            .entry(digest)
-            .or_insert_with(|| Arc::new(OnceCell::new_with(Some(module.clone()))));
+        self.keep(&module);
         self.forget(&manifest.name);
         Ok(module)
     }

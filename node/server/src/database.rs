@@ -11,6 +11,7 @@ use rookery_auth::OpenError;
 use rookery_base::metrics::Metrics;
 use rookery_base::{backoff, standstill};
 use rookery_config::Config;
+use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_store::migrate::Status;
 use rookery_store::{OPERATIONS, Store, StoreError, StoreOptions};
 use tokio::net::TcpListener;
@@ -51,7 +52,8 @@ fn is_outage(error: &anyhow::Error) -> bool {
         Some(OpenError::Store(cause)) => Some(cause),
         _ => error.downcast_ref::<StoreError>(),
     };
-    cause.is_some_and(StoreError::is_unavailable)
+    let refused = error.downcast_ref::<Refusal>().map(|refusal| refusal.code);
+    cause.is_some_and(StoreError::is_unavailable) || refused == Some(ErrorCode::Unavailable)
 }
 
 /// Opens the store. If that takes long, the operators' listener answers meanwhile: a supervisor must not kill a node

@@ -51,6 +51,7 @@ use rookery_gateway::outbox::Close;
 use rookery_hosting::modules::{Modules, Rules};
 use rookery_hosting::takeover::{self, Lapse};
 
+use rookery_releases::Releases;
 use rookery_runtime::wasm::{Engine, EngineConfig};
 use rookery_session::host::Host;
 
@@ -245,8 +246,14 @@ impl Node {
             tasks: tasks.clone(),
             shutdown: stopping.clone(),
         }));
-        let parts =
-            parts::build(&context, modules, &inbound, &tasks).context("cannot start the threads of the matches")?;
+        let load = || async {
+            Releases::start(&context, &modules)
+                .await
+                .context("cannot load the releases")
+        };
+        let releases = database::patiently(&config, &orders.end, load).await?;
+        let parts = parts::build(&context, modules, &releases, &inbound, &tasks)
+            .context("cannot start the threads of the matches")?;
         let membership = cluster
             .join(MODULES_GROUP)
             .context("cannot join the group of modules")?;
@@ -295,7 +302,7 @@ impl Node {
         let players = Players::new(Arc::clone(&context), parts.peers.clone(), Arc::clone(&accounts));
         let (hub, leader) = (Arc::clone(&parts.hub), Arc::clone(&parts.leader));
         context.spawn(players::upkeep::run(Arc::clone(&players), hub, leader));
-        let operator = Operator::new(operator_parts(&parts));
+        let operator = Operator::new(operator_parts(&parts)).with_deployer(Arc::clone(&parts.deployer));
         let operator = Arc::new(operator.with_players(Arc::clone(&players)));
         operator.spawn_upkeep();
         let routes = rookery_admin::ops::router(Arc::clone(&operator), Arc::clone(&metrics), ops_token(&config));
@@ -318,6 +325,7 @@ impl Node {
         let mut routes = rookery_auth::routes(accounts).merge(players::http::routes(players));
         routes = routes.merge(rookery_backend::hooks::routes(&parts.services.backend));
         routes = routes.merge(rookery_backend::public_reads::routes(&parts.services.backend));
+        routes = routes.merge(rookery_admin::ops::public::routes(&operator, &metrics, &config));
         if config.node.demo_page {
             routes = routes
                 .merge(rookery_admin::pages::routes())

@@ -33,6 +33,7 @@ use rookery_hosting::recordings::Recordings;
 use rookery_hosting::recordings::recorder::Recorder;
 use rookery_hosting::records::Records;
 use rookery_hosting::replication::{Replicator, ReplicatorParts};
+use rookery_releases::{Deployer, Releases};
 use rookery_services::chat::{Chat, ChatParts};
 use rookery_services::content::Content;
 use rookery_services::dispatch::Services;
@@ -67,6 +68,7 @@ pub(super) struct Parts {
     pub hub: Arc<Hub>,
     pub services: Arc<Services>,
     pub balancer: Arc<Balancer>,
+    pub deployer: Arc<Deployer>,
 }
 
 /// Builds and starts all parts of the node. When it returns, other nodes can send requests, but the node is not reported as ready yet.
@@ -76,6 +78,7 @@ pub(super) struct Parts {
 pub(super) fn build(
     context: &Arc<NodeContext>,
     modules: Modules,
+    releases: &Releases,
     mesh: &Arc<PeerHandler>,
     tasks: &TaskTracker,
 ) -> std::io::Result<Parts> {
@@ -249,7 +252,8 @@ pub(super) fn build(
         lost,
     );
 
-    // Operations: evening out the nodes, and sending players on from one that is cut off.
+    // Operations: deploys, evening out the nodes, and sending players on from one that is cut off.
+    let deployer = Deployer::start(context, releases, matches.modules(), &peers);
     let balancer = Balancer::new(Arc::clone(&hub), peers.clone());
     context.spawn(Arc::clone(&balancer).run(Arc::clone(&leader)));
     context.spawn(rookery_admin::cut_off::send_players_on(Arc::clone(&hub)));
@@ -274,6 +278,7 @@ pub(super) fn build(
         hub: Arc::clone(&hub),
         services: Arc::clone(&services),
         balancer: Arc::clone(&balancer),
+        deployer: Arc::clone(&deployer),
     });
     Ok(Parts {
         context: Arc::clone(context),
@@ -290,6 +295,7 @@ pub(super) fn build(
         hub,
         services,
         balancer,
+        deployer,
     })
 }
 

@@ -30,6 +30,7 @@ use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::insight::PROFILE_MAX;
 use rookery_protocol::peer::{self, Down, NodeSummary, PeerAnswer, PeerRequest, Up, Whereabouts};
+use rookery_releases::Deployer;
 use rookery_runtime::matches::event::EndReason;
 use rookery_services::dispatch::Services;
 use rookery_session::hub::Hub;
@@ -55,6 +56,7 @@ pub(super) struct Receivers {
     pub hub: Arc<Hub>,
     pub services: Arc<Services>,
     pub balancer: Arc<Balancer>,
+    pub deployer: Arc<Deployer>,
 }
 
 /// Receives everything from the mesh. The mesh starts before the parts that handle its messages. Until [`PeerHandler::open`], requests
@@ -279,6 +281,19 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
             cause,
         } => moving::hand_over(Arc::clone(&node.matches), match_id, to, cause).await,
         PeerRequest::Prepare { digest } => moving::prepare(&node.matches, digest).await,
+        PeerRequest::PrepareRelease {
+            digest,
+            chunks,
+            signature,
+        } => {
+            let prepared = node.deployer.prepare(digest, chunks, signature).await;
+            prepared.map_or_else(PeerAnswer::Refused, |_| PeerAnswer::Done)
+        }
+        PeerRequest::LoadReleases => {
+            let loaded = node.deployer.releases().load().await;
+            node.services.worlds.published();
+            loaded.map_or_else(PeerAnswer::Refused, PeerAnswer::ReleasesLoaded)
+        }
         PeerRequest::Upgrade {
             target: match_id,
             digest,

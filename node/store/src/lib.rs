@@ -54,6 +54,7 @@ mod recordings;
 mod records;
 mod relations;
 pub mod relay;
+pub mod releases;
 mod renames;
 mod rewrites;
 mod roll;

@@ -13,7 +13,7 @@ use rookery_protocol::Digest;
 use serde::{Deserialize, Serialize};
 
 use super::boards::{self, BoardRefusal, Definitions};
-use super::sql::{Row, Sql, args};
+use super::sql::{Row, Sql, Transaction, args};
 use super::{LARGE_DEADLINE, Store, StoreError, transact};
 
 /// A checked component to be stored.
@@ -115,6 +115,8 @@ const INSERT: Sql = Sql::both(
 const COUNT: Sql = Sql::both(
     "select (select count(*) from modules where digest = $1) as stored,
             (select count(*) from modules where name = $2) as versions,
+            (select count(*) from release_modules r join modules m on m.digest = r.digest where m.name = $2) as released,
+            (select count(*) from module_heads where name = $2 and digest = $1) as heads,
             (select count(*) from module_heads) as names",
 );
 
@@ -170,6 +172,9 @@ const NEWEST: Sql =
 
 const COUNT_MATCHES: Sql =
     Sql::both("select digest, count(*) as matches from matches where ended_at is null group by digest");
+
+/// A version that is published by hand no longer goes with the release that brought it.
+const KEEP: Sql = Sql::both("delete from release_modules where digest = $1");
 
 const DELETE_HEAD: Sql = Sql::both("delete from module_heads where name = $1 and digest = $2");
 const DELETE_SIGNATURES: Sql = Sql::both("delete from module_signatures where digest = $1");
@@ -237,48 +242,12 @@ impl Store {
         limits: ModuleLimits,
         definitions: &Definitions,
     ) -> Result<Result<ModulePut, BoardRefusal>, StoreError> {
-        let digest = module.digest.to_string();
         let work = transact(&self.inner.database, async |transaction| {
-            let count = args![digest.as_str(), module.name.as_str()];
-            let counted = transaction.row(&COUNT, count).await?;
-            let counted = counted.ok_or(StoreError::Damaged { column: "stored" })?;
-            if counted.unsigned("stored")? == 0 {
-                let versions = counted.unsigned("versions")?;
-                if versions == 0 && counted.unsigned("names")? >= u64::from(limits.names_max) {
-                    return Ok(Ok(ModulePut::TooManyNames));
-                }
-                if versions >= u64::from(limits.versions_max) {
-                    return Ok(Ok(ModulePut::TooManyVersions));
-                }
+            let put = put(transaction, module, limits, definitions).await?;
+            if put == Ok(ModulePut::Again) {
+                transaction.change(&KEEP, args![module.digest.to_string()]).await?;
             }
-            if let Err(refusal) = boards::define(transaction, definitions).await? {
-                return Ok(Err(refusal));
-            }
-            let args = args![
-                digest.as_str(),
-                module.name.as_str(),
-                module.version.as_str(),
-                module.manifest.as_str(),
-                module.component.to_vec(),
-            ];
-            let is_new = !transaction.large_rows(&INSERT, args).await?.is_empty();
-            if !is_new {
-                transaction
-                    .rows(&SET_PREVIOUS, args![module.name.as_str(), digest.as_str()])
-                    .await?;
-            }
-            transaction
-                .rows(&SET_HEAD, args![module.name.as_str(), digest.as_str()])
-                .await?;
-            if let Some(signature) = &module.signature {
-                let text = signature.text.as_str();
-                let args = args![digest.as_str(), text, signature.key_id.as_deref()];
-                transaction.rows(&INSERT_SIGNATURE, args).await?;
-                transaction
-                    .rows(&TRIM_SIGNATURES, args![digest.as_str(), text, SIGNATURES_MAX - 1])
-                    .await?;
-            }
-            Ok(Ok(if is_new { ModulePut::New } else { ModulePut::Again }))
+            Ok(put)
         });
         self.large("put_module", Box::pin(work)).await
     }
@@ -298,25 +267,8 @@ impl Store {
     /// Removes a version of a module that no live match uses. The newest version can only be removed if it is the last one of its name.
     #[near]
     pub async fn remove_module(&self, name: &str, digest: &Digest) -> Result<ModuleRemoval, StoreError> {
-        let digest = digest.to_string();
         self.write("remove_module", async |transaction| {
-            let both = || args![name, digest.as_str()];
-            if transaction.row(&LOCK, both()).await?.is_none() {
-                return Ok(ModuleRemoval::NotFound);
-            }
-            let uses = transaction.row(&USES, both()).await?;
-            let uses = uses.ok_or(StoreError::Damaged { column: "matches" })?;
-            let matches = uses.unsigned("matches")?;
-            if matches > 0 {
-                return Ok(ModuleRemoval::Used { matches });
-            }
-            if uses.unsigned("heads")? > 0 && uses.unsigned("others")? > 0 {
-                return Ok(ModuleRemoval::Newest);
-            }
-            transaction.rows(&DELETE_HEAD, both()).await?;
-            transaction.rows(&DELETE_SIGNATURES, args![digest.as_str()]).await?;
-            transaction.rows(&DELETE, args![digest.as_str()]).await?;
-            Ok(ModuleRemoval::Removed)
+            remove(transaction, name, digest).await
         })
         .await
     }
@@ -414,6 +366,83 @@ impl Store {
         let rows = self.read("list_modules", &LIST, args![]).await?;
         rows.iter().map(module_row).collect()
     }
+}
+
+/// Stores a component, makes it the newest of its name and defines its leaderboards. After a refusal it has written nothing.
+pub(crate) async fn put(
+    transaction: &mut Transaction,
+    module: &NewModule,
+    limits: ModuleLimits,
+    definitions: &Definitions,
+) -> Result<Result<ModulePut, BoardRefusal>, StoreError> {
+    let digest = module.digest.to_string();
+    let count = args![digest.as_str(), module.name.as_str()];
+    let counted = transaction.row(&COUNT, count).await?;
+    let counted = counted.ok_or(StoreError::Damaged { column: "stored" })?;
+    if counted.unsigned("stored")? == 0 {
+        let versions = counted.unsigned("versions")?;
+        if versions == 0 && counted.unsigned("names")? >= u64::from(limits.names_max) {
+            return Ok(Ok(ModulePut::TooManyNames));
+        }
+        if versions - counted.unsigned("released")? >= u64::from(limits.versions_max) {
+            return Ok(Ok(ModulePut::TooManyVersions));
+        }
+    }
+    if let Err(refusal) = boards::define(transaction, definitions).await? {
+        return Ok(Err(refusal));
+    }
+    let args = || {
+        args![
+            digest.as_str(),
+            module.name.as_str(),
+            module.version.as_str(),
+            module.manifest.as_str(),
+            module.component.to_vec(),
+        ]
+    };
+    let is_new = counted.unsigned("heads")? == 0 && !transaction.large_rows(&INSERT, args()).await?.is_empty();
+    if !is_new {
+        transaction
+            .rows(&SET_PREVIOUS, args![module.name.as_str(), digest.as_str()])
+            .await?;
+    }
+    transaction
+        .rows(&SET_HEAD, args![module.name.as_str(), digest.as_str()])
+        .await?;
+    if let Some(signature) = &module.signature {
+        let text = signature.text.as_str();
+        let args = args![digest.as_str(), text, signature.key_id.as_deref()];
+        transaction.rows(&INSERT_SIGNATURE, args).await?;
+        transaction
+            .rows(&TRIM_SIGNATURES, args![digest.as_str(), text, SIGNATURES_MAX - 1])
+            .await?;
+    }
+    Ok(Ok(if is_new { ModulePut::New } else { ModulePut::Again }))
+}
+
+pub(crate) async fn remove(
+    transaction: &mut Transaction,
+    name: &str,
+    digest: &Digest,
+) -> Result<ModuleRemoval, StoreError> {
+    let digest = digest.to_string();
+    let both = || args![name, digest.as_str()];
+    if transaction.row(&LOCK, both()).await?.is_none() {
+        return Ok(ModuleRemoval::NotFound);
+    }
+    let uses = transaction.row(&USES, both()).await?;
+    let uses = uses.ok_or(StoreError::Damaged { column: "matches" })?;
+    let matches = uses.unsigned("matches")?;
+    if matches > 0 {
+        return Ok(ModuleRemoval::Used { matches });
+    }
+    if uses.unsigned("heads")? > 0 && uses.unsigned("others")? > 0 {
+        return Ok(ModuleRemoval::Newest);
+    }
+    transaction.rows(&DELETE_HEAD, both()).await?;
+    transaction.rows(&DELETE_SIGNATURES, args![digest.as_str()]).await?;
+    transaction.rows(&DELETE, args![digest.as_str()]).await?;
+    Ok(ModuleRemoval::Removed)
 }
 
 fn module_row(row: &Row) -> Result<ModuleRow, StoreError> {

@@ -64,6 +64,7 @@ macro_rules! pulse {
                 "select sum(published_at + 1) + (select coalesce(sum(done_until + 1), 0) from schedules) from module_heads"
             ),
             sign!(65536, "parked", "select 1 from parked order by match_id limit 1"),
+            sign!(65536, "releases", "select mark from release_state"),
             sign!(32, "content", "select last from content_state"),
             sign!(
                 64,

@@ -36,7 +36,9 @@ impl Caller {
     pub(super) fn has(&self, class: Class) -> bool {
         match self {
             Self::Root => true,
-            Self::Named(holder) => holder.classes.contains(&class),
+            Self::Named(Holder { classes, .. }) => {
+                classes.contains(&class) || class == Class::Release && classes.contains(&Class::Deploy)
+            }
         }
     }
 }
@@ -45,7 +47,7 @@ impl Caller {
 pub(super) struct Denial(pub(super) OpsRefusal, pub(super) Refusal);
 
 impl Denial {
-    fn new(reason: OpsRefusal, message: impl Into<String>) -> Self {
+    pub(super) fn new(reason: OpsRefusal, message: impl Into<String>) -> Self {
         let code = match reason {
             OpsRefusal::Token => ErrorCode::Unauthenticated,
             OpsRefusal::Class | OpsRefusal::Origin => ErrorCode::Forbidden,
@@ -75,10 +77,7 @@ impl Access {
 
     /// Finds the sender of a request by its token.
     pub(super) async fn identify(&self, headers: &HeaderMap) -> Result<Caller, Denial> {
-        let presented = text(headers, "authorization").and_then(|value| {
-            let (scheme, token) = value.split_once(' ')?;
-            scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
-        });
+        let presented = bearer(headers);
         match (&self.expected, presented) {
             (None, _) => check_browser(headers)?,
             (Some(_), None) => {
@@ -104,7 +103,7 @@ impl Access {
             let message = "a page of another origin may change nothing; a reverse proxy must pass on `Host` or `X-Forwarded-Host`";
             return Err(Denial::new(OpsRefusal::Origin, message));
         }
-        let Caller::Named(Holder { name, .. }) = caller else {
+        let Caller::Named(Holder { name, classes, .. }) = caller else {
             return Ok(());
         };
         match route.need {
@@ -113,6 +112,12 @@ impl Access {
                 let message = format!("this needs the class {class}, which the token of {name} does not have");
                 let Denial(reason, refusal) = Denial::new(OpsRefusal::Class, message);
                 return Err(Denial(reason, refusal.with("class", class.as_str())));
+            }
+            Need::Token if classes.contains(&Class::Release) => {
+                return Err(Denial::new(
+                    OpsRefusal::Class,
+                    "a token of the class release uses only the routes of releases",
+                ));
             }
             Need::Nothing | Need::Token | Need::Class(_) => {}
         }
@@ -124,7 +129,13 @@ impl Access {
     }
 }
 
-fn denial_of(why: NoHolder) -> Denial {
+/// The token that a request presents.
+pub(super) fn bearer(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, token) = text(headers, "authorization")?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+}
+
+pub(super) fn denial_of(why: NoHolder) -> Denial {
     match why {
         NoHolder::Unknown => Denial::new(OpsRefusal::Token, "this token is unknown, or was revoked"),
         NoHolder::Expired => Denial::new(OpsRefusal::Token, "this token has expired"),

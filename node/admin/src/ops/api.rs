@@ -18,7 +18,7 @@ pub(super) const TEXT: &str = "text/plain";
 /// The largest body of a request, unless its route says otherwise.
 pub(super) const REQUEST_BYTES_MAX: usize = 64 << 10;
 
-/// A kind of right. None includes another.
+/// A kind of right. None includes another, except that `deploy` includes `release`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Class {
@@ -30,9 +30,12 @@ pub enum Class {
     Deploy,
     /// Exports and erases players.
     Erase,
+    /// Deploys and rolls back releases. A token with it has no other class, and uses no other route.
+    Release,
 }
 
 impl Class {
+    /// The classes that one token can combine.
     pub const ALL: [Self; 4] = [Self::View, Self::Moderate, Self::Deploy, Self::Erase];
 
     pub fn as_str(self) -> &'static str {
@@ -41,6 +44,7 @@ impl Class {
             Self::Moderate => "moderate",
             Self::Deploy => "deploy",
             Self::Erase => "erase",
+            Self::Release => "release",
         }
     }
 }
@@ -57,8 +61,9 @@ impl FromStr for Class {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let found = Self::ALL
             .into_iter()
+            .chain([Self::Release])
             .find(|class| class.as_str().eq_ignore_ascii_case(text.trim()));
-        found.ok_or("the classes are view, moderate, deploy and erase")
+        found.ok_or("the classes are view, moderate, deploy, erase and release")
     }
 }
 
@@ -67,7 +72,7 @@ impl FromStr for Class {
 pub(super) enum Need {
     /// Not even a token.
     Nothing,
-    /// A valid token of any class.
+    /// A valid token of any class but `release`.
     Token,
     Class(Class),
     /// `ops.token` itself.

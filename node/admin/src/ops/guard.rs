@@ -40,25 +40,7 @@ impl Guard {
     /// Returns the router of a table. A caller without a valid token does not learn which paths exist.
     pub(super) fn protect<O: Send + Sync + 'static>(self, api: Api<O>) -> Router<Arc<O>> {
         let guard = Arc::new(self);
-        let (mut open, mut closed) = (Router::new(), Router::new());
-        for (route, handler) in api.routes {
-            if route.need == Need::Nothing {
-                open = open.route(route.path, handler);
-                continue;
-            }
-            let (paths, limit) = (route.paths(), DefaultBodyLimit::max(route.body_bytes_max));
-            let guarded = Arc::new(Guarded {
-                guard: Arc::clone(&guard),
-                description: Description::of(&route),
-                route,
-            });
-            let handler = handler
-                .route_layer(from_fn_with_state(guarded, admit))
-                .route_layer(limit);
-            for path in paths {
-                closed = closed.route(&path, handler.clone());
-            }
-        }
+        let (open, closed) = guard.routers(api);
         let (without_path, without_method) = (Arc::clone(&guard), Arc::clone(&guard));
         let closed = closed
             .fallback(move |Extension(caller): Extension<Caller>, method: Method| async move {
@@ -74,7 +56,31 @@ impl Guard {
         open.merge(closed)
     }
 
-    fn deny(&self, Denial(reason, refusal): Denial) -> Response {
+    /// Returns the routes that need no token, and the others. Those take the [`Caller`] and the [`Author`] from a layer around them.
+    pub(super) fn routers<O: Send + Sync + 'static>(self: &Arc<Self>, api: Api<O>) -> (Router<Arc<O>>, Router<Arc<O>>) {
+        let (mut open, mut closed) = (Router::new(), Router::new());
+        for (route, handler) in api.routes {
+            if route.need == Need::Nothing {
+                open = open.route(route.path, handler);
+                continue;
+            }
+            let (paths, limit) = (route.paths(), DefaultBodyLimit::max(route.body_bytes_max));
+            let guarded = Arc::new(Guarded {
+                guard: Arc::clone(self),
+                description: Description::of(&route),
+                route,
+            });
+            let handler = handler
+                .route_layer(from_fn_with_state(guarded, admit))
+                .route_layer(limit);
+            for path in paths {
+                closed = closed.route(&path, handler.clone());
+            }
+        }
+        (open, closed)
+    }
+
+    pub(super) fn deny(&self, Denial(reason, refusal): Denial) -> Response {
         self.metrics.ops_refused(reason);
         Failure(refusal).into_response()
     }

@@ -107,7 +107,7 @@ pub(super) fn api<O: Operations>() -> Api<O> {
         )
 }
 
-async fn matches<O: Operations>(
+pub(super) async fn matches<O: Operations>(
     State(node): Node<O>,
     page: Result<Query<PageRequest>, QueryRejection>,
 ) -> Answer<MatchPage> {

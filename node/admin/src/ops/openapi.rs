@@ -9,7 +9,7 @@ use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 
-use super::api::{Api, Content, JSON, Need, Route, Shape, TEXT};
+use super::api::{Api, Class, Content, JSON, Need, Route, Shape, TEXT};
 use super::failure::status_of;
 
 /// The statuses with which any route behind the guard may refuse.
@@ -126,7 +126,8 @@ fn operation(route: &Route, requests: &mut SchemaGenerator, answers: &mut Schema
     }
     let (class, description) = match route.need {
         Need::Nothing => ("none", "Needs no token.".into()),
-        Need::Token => ("any", "Needs a token of any class.".into()),
+        Need::Token => ("any", "Needs a token of any class but `release`.".into()),
+        Need::Class(Class::Release) => ("release", "Needs the class `release` or `deploy`.".into()),
         Need::Class(class) => (class.as_str(), format!("Needs the class `{class}`.")),
         Need::Root => ("root", "Needs `ops.token`.".into()),
     };

@@ -109,6 +109,11 @@ pub trait Operations: Send + Sync + 'static {
         Err(Refusal::new(ErrorCode::Unavailable, "no players are served here"))
     }
 
+    /// Carries out the requests about releases.
+    fn deployer(&self) -> Result<&rookery_releases::Deployer, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "no releases are served here"))
+    }
+
     /// Declares a node dead that will not return.
     fn forget_node(&self, name: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
     fn modules(&self) -> impl Future<Output = Result<ModulesView, Refusal>> + Send;

@@ -182,7 +182,11 @@ fn row_of(request: OperatorRequest, token: &str) -> Result<OperatorRow, Refusal>
         return wrong("name: ops.token is the name of the token that has all rights");
     }
     if request.classes.is_empty() {
-        return wrong("classes: at least one of view, moderate, deploy and erase");
+        return wrong("classes: at least one of view, moderate, deploy and erase, or release");
+    }
+    let is_for_releases = request.classes.contains(&Class::Release);
+    if is_for_releases && request.classes.iter().any(|class| *class != Class::Release) {
+        return wrong("classes: a token of the class release has no other, since it may be used at the public port");
     }
     let created_at = tokens::unix_ms();
     if request.expires_at.is_some_and(|at| at <= created_at || at > EXPIRY_MAX) {
@@ -191,7 +195,11 @@ fn row_of(request: OperatorRequest, token: &str) -> Result<OperatorRow, Refusal>
     let classes = BTreeSet::from_iter(request.classes).into_iter().map(Class::as_str);
     Ok(OperatorRow {
         name,
-        hash: tokens::hash(token),
+        hash: if is_for_releases {
+            tokens::release_hash(token)
+        } else {
+            tokens::hash(token)
+        },
         classes: classes.collect::<Vec<_>>().join(","),
         created_at,
         expires_at: request.expires_at,

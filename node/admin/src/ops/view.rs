@@ -38,6 +38,9 @@ pub struct ClusterView {
     /// Nodes that live matches name, and that are neither heard nor renew their rows. They need not be among `nodes`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub silent: Vec<SilentView>,
+    /// The active release, as the answering node has loaded it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<rookery_releases::wire::ReleaseView>,
     /// The spans whose writes the database has lost within the last three days, the newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lost_writes: Vec<rookery_store::Loss>,

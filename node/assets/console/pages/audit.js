@@ -15,6 +15,7 @@ const CLASSES = {
   moderate: "acts on players and single matches",
   deploy: "changes code, content and the cluster",
   erase: "exports and erases players",
+  release: "only deploys releases; it goes with no other class",
 };
 
 export function auditPage() {

@@ -153,6 +153,11 @@ labels! {
 }
 
 labels! {
+    /// The outcome of a deploy or a rollback through this node.
+    pub ReleaseOutcome { Deployed = "deployed", RolledBack = "rolled_back", Unchanged = "unchanged", Refused = "refused", Failed = "failed", }
+}
+
+labels! {
     /// The outcome of publishing a module through this node.
     pub Publishing {
         Taken = "taken",

@@ -48,7 +48,7 @@ impl Modules {
 }
 
 /// Returns the refusal of a version whose boards cannot be defined.
-pub(super) fn refusal(declared: &Definitions, why: BoardRefusal) -> Refusal {
+pub fn refusal(declared: &Definitions, why: BoardRefusal) -> Refusal {
     let namespace = &declared.namespace;
     let reason = match why {
         BoardRefusal::Contradicts { board, stored } => format!(

@@ -91,7 +91,7 @@ impl Modules {
     }
 
     /// No version stands in for the one that the name means next.
-    pub(super) fn serve_newest(&self, name: &str) {
+    pub fn serve_newest(&self, name: &str) {
         self.inner.serving.lock().retain(|other| other != name);
     }
 

@@ -213,6 +213,12 @@ pub const TABLES: &[Table] = &[
     impersonal("operator_tokens"),
     impersonal("queue_waits"),
     impersonal("recordings_total"),
+    impersonal("release_chunks"),
+    impersonal("release_contents"),
+    impersonal("release_modules"),
+    impersonal("release_requests"),
+    impersonal("release_state"),
+    impersonal("releases"),
     impersonal("schedules"),
     impersonal("seen_since"),
 ];

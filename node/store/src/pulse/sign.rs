@@ -30,6 +30,8 @@ pub enum Sign {
     Publications,
     /// Changes with the publications, and whenever a schedule is declared or takes a step.
     Schedules,
+    /// Changes whenever a release is activated or removed.
+    Releases,
     /// The last version of shared content.
     Content,
     /// A millisecond after the next job is due.
@@ -55,6 +57,7 @@ impl Sign {
             Self::Operators => (4, "operators"),
             Self::Publications => (8, "publications"),
             Self::Schedules => (16, "schedules"),
+            Self::Releases => (65536, "releases"),
             Self::Content => (32, "content"),
             Self::Jobs => (64, "jobs"),
             Self::Tickets => (128, "tickets"),

@@ -118,7 +118,7 @@ pub(super) fn table() -> Vec<Route> {
 async fn every_route_takes_its_own_class_alone_and_every_change_leaves_an_entry() {
     let office = Office::guarded().await;
     let mut named = Vec::new();
-    for class in Class::ALL {
+    for class in Class::ALL.into_iter().chain([Class::Release]) {
         named.push((class, office.make(json!({"name": class, "classes": [class]})).await));
     }
     let revoked = office.make(json!({"name": "gone", "classes": Class::ALL})).await;
@@ -165,7 +165,11 @@ async fn every_route_takes_its_own_class_alone_and_every_change_leaves_an_entry(
         let is_audited = is_change || route.need == Need::Class(Class::Erase);
         let mut callers = vec![("ops.token", ROOT, true)];
         callers.extend(named.iter().map(|(class, token)| {
-            let may = [Need::Nothing, Need::Token, Need::Class(*class)].contains(&route.need);
+            let may = match class {
+                Class::Release => route.need == Need::Nothing || route.path.starts_with("/v1/releases"),
+                Class::Deploy if route.need == Class::Release.into() => true,
+                _ => [Need::Nothing, Need::Token, Need::Class(*class)].contains(&route.need),
+            };
             (class.as_str(), &**token, may)
         }));
         for (name, token, may) in callers {

@@ -1,0 +1,206 @@
+//! Carries out the operators' requests about releases. Deploys and rollbacks continue in `activation`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use rookery_boxed::boxed;
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::peers::Peers;
+use rookery_config::GameSettings;
+use rookery_hosting::modules::{Modules, unavailable};
+use rookery_protocol::Digest;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_store::releases::CHUNK_OVERHEAD;
+use tokio::sync::{Mutex, Notify, Semaphore};
+
+use crate::catalog::{Catalog, Entry};
+use crate::chunks::{self, blocking};
+use crate::following::Releases;
+use crate::manifest::{CHUNK_BYTES, Manifest, sha256};
+use crate::nodes::Nodes;
+use crate::wire::{Changes, Plan, PlanRequest, ReleasesView, Signatures};
+use crate::{batch, changes, sweep, verdict};
+
+/// How many batches are in memory. Further ones wait before their body is read.
+const UPLOADS_MAX: usize = 4;
+
+/// Deploys, rolls back and removes releases for the whole cluster. Each method fails with `unavailable` if the store is away.
+pub struct Deployer {
+    pub(crate) context: Arc<NodeContext>,
+    pub(crate) modules: Modules,
+    pub(crate) releases: Releases,
+    pub(crate) nodes: Nodes,
+    /// Held during an activation, so that a request that is repeated early waits for its first try.
+    pub(crate) activating: Mutex<()>,
+    pub(crate) sweep_due: Arc<Notify>,
+    uploads: Semaphore,
+    /// Held while a batch is written, so that uploads take one connection, or one place in the queue of SQLite's writer.
+    writing: Mutex<()>,
+}
+
+/// A release that an operator offers, after the checks that need no store.
+pub(crate) struct Candidate {
+    pub(crate) manifest: Arc<Manifest>,
+    pub(crate) digest: Digest,
+    /// The chunks of the manifest itself.
+    pub(crate) encoded: Vec<(Digest, Bytes)>,
+    pub(crate) settings: Arc<GameSettings>,
+    pub(crate) signatures: Option<Signatures>,
+}
+
+#[boxed]
+impl Deployer {
+    pub fn start(context: &Arc<NodeContext>, releases: &Releases, modules: &Modules, peers: &Peers) -> Arc<Self> {
+        let sweep_due = Arc::new(Notify::new());
+        context.spawn(sweep::run(
+            Arc::clone(context),
+            releases.clone(),
+            Arc::clone(&sweep_due),
+        ));
+        Arc::new(Self {
+            context: Arc::clone(context),
+            modules: modules.clone(),
+            releases: releases.clone(),
+            nodes: Nodes::new(Arc::clone(context), peers.clone()),
+            activating: Mutex::default(),
+            sweep_due,
+            uploads: Semaphore::new(UPLOADS_MAX),
+            writing: Mutex::default(),
+        })
+    }
+
+    pub fn releases(&self) -> &Releases {
+        &self.releases
+    }
+
+    pub async fn list(&self) -> Result<ReleasesView, Refusal> {
+        let catalog = self.releases.read().await?;
+        Ok(ReleasesView {
+            active: catalog.state.active,
+            releases: catalog.entries.iter().map(Entry::view).collect(),
+            stored_bytes: catalog.state.bytes,
+            stored_bytes_max: self.bytes_max(),
+            url: self.nodes.own_url(),
+        })
+    }
+
+    /// Checks a release as far as that is possible without its chunks, and tells which of them to upload.
+    pub async fn plan(&self, request: PlanRequest) -> Result<Plan, Refusal> {
+        self.nodes.check_versions()?;
+        let candidate = self.admit(request.manifest, request.signatures).await?;
+        let catalog = self.releases.read().await?;
+        let changes = self.compare(&catalog, &candidate.manifest, &candidate.settings).await?;
+        let wanted = BTreeMap::from_iter(candidate.manifest.chunks());
+        let missing = chunks::missing(self.context.store(), wanted).await?;
+        let cost: u64 = missing.values().map(|len| len + CHUNK_OVERHEAD).sum();
+        if cost > self.bytes_max().saturating_sub(catalog.state.bytes) {
+            sweep::sweep(&self.context, &self.releases).await?;
+            if self.releases.read().await?.state.bytes + cost > self.bytes_max() {
+                return Err(chunks::storage_full(self.bytes_max()));
+            }
+        }
+        Ok(Plan {
+            active: catalog.state.active,
+            missing: missing.into_keys().collect(),
+            changes,
+        })
+    }
+
+    /// Receives a [`batch`] when there is room for it, and stores its chunks. After an error some may be stored.
+    pub async fn upload(&self, body: BoxFuture<'static, Result<Bytes, Refusal>>) -> Result<(), Refusal> {
+        let _place = self.uploads.acquire().await;
+        let body = body.await?;
+        self.write(blocking(move || batch::read(body)).await?).await
+    }
+
+    /// Removes a release that is not active, and returns when the nodes no longer serve its files.
+    pub async fn remove(&self, number: u64) -> Result<(), Refusal> {
+        loop {
+            let catalog = self.releases.read().await?;
+            if catalog.get(number).is_none() {
+                return Err(Refusal::new(
+                    ErrorCode::StorageNotFound,
+                    format!("no release {number} is retained"),
+                ));
+            }
+            if catalog.state.active == Some(number) {
+                let message = format!("release {number} is active: deploy another one or roll back first");
+                return Err(Refusal::new(ErrorCode::StorageConflict, message));
+            }
+            let removed = self
+                .context
+                .store()
+                .remove_releases(catalog.state.mark, &[number])
+                .await;
+            if removed.map_err(|error| unavailable(&error))? {
+                tracing::info!(number, "a release was removed");
+                self.nodes.load().await;
+                self.sweep_due.notify_one();
+                return Ok(());
+            }
+        }
+    }
+
+    pub(crate) async fn admit(&self, manifest: Manifest, signatures: Option<Signatures>) -> Result<Candidate, Refusal> {
+        let keys = self.releases.keys().clone();
+        blocking(move || {
+            let text = Bytes::from(manifest.encode());
+            let digest = sha256(&text);
+            let encoded = text
+                .chunks(CHUNK_BYTES)
+                .map(|chunk| (sha256(chunk), text.slice_ref(chunk)));
+            Ok(Candidate {
+                settings: verdict::admit(&manifest, &digest, signatures.as_ref(), &keys)?.into(),
+                manifest: manifest.into(),
+                digest,
+                encoded: encoded.collect(),
+                signatures,
+            })
+        })
+        .await
+    }
+
+    /// Tells what a release would change. It is refused if its settings name a module that would not be there.
+    pub(crate) async fn compare(
+        &self,
+        catalog: &Catalog,
+        manifest: &Arc<Manifest>,
+        settings: &GameSettings,
+    ) -> Result<Changes, Refusal> {
+        let used = settings.modules_used().into_iter();
+        let mut foreign = BTreeMap::from_iter(used.map(|(key, module)| (module.to_owned(), key)));
+        for (name, module) in &manifest.modules {
+            foreign.remove(name);
+            foreign.remove(&format!("{name}@{}", module.digest));
+        }
+        let store = self.context.store();
+        for (module, key) in foreign {
+            if store
+                .find_module(&module)
+                .await
+                .map_err(|error| unavailable(&error))?
+                .is_none()
+            {
+                let message = format!("{key}: the module {module:?} is neither in the release nor published");
+                return Err(Refusal::new(ErrorCode::ModuleNotFound, message));
+            }
+        }
+        let heads = store.list_module_heads().await.map_err(|error| unavailable(&error))?;
+        let (old, new) = (
+            catalog.active().and_then(|entry| entry.manifest.clone()),
+            Arc::clone(manifest),
+        );
+        blocking(move || Ok(changes::between(&old.unwrap_or_default(), &new, &heads))).await
+    }
+
+    pub(crate) async fn write(&self, chunks: BTreeMap<Digest, Bytes>) -> Result<(), Refusal> {
+        let _writing = self.writing.lock().await;
+        chunks::write(self.context.store(), chunks, self.bytes_max()).await
+    }
+
+    fn bytes_max(&self) -> u64 {
+        self.context.config().releases.storage.bytes()
+    }
+}
