@@ -62,6 +62,10 @@ export default function rookery({ server } = {}) {
 
     /** @param {string} id */
     load(id) {
+      // `rookery deploy` names the match's file.
+      if (id === process.env.ROOKERY_SERVER_SCRIPT?.replaceAll("\\", "/")) {
+        throw new Error("players could read the server's code. Use `import type`, and move shared values into shared/");
+      }
       if (id !== GAME || config.command !== "build") return null;
       // A base with a host names a CDN, which has only the assets.
       const base = JSON.stringify(config.base.includes("//") ? "/" : config.base);

@@ -103,7 +103,9 @@ impl Build {
         say(match self.server {
             Some(_) => format!("{dist} has the page, which connects to {server}"),
             None => {
-                format!("{dist} has the page, which connects to where it is served: rookery node --page-dir {dist}")
+                format!(
+                    "{dist} has the page, which connects to where it is served; `rookery deploy` puts the game online"
+                )
             }
         });
         Ok(())

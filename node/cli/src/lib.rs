@@ -11,6 +11,7 @@ mod config;
 mod content;
 mod counters;
 mod demo;
+mod deploy;
 mod dev;
 mod development;
 mod drain;
@@ -91,6 +92,7 @@ enum Command {
     Notification(social::Notifications),
     New(new::New),
     Build(building::Build),
+    Deploy(deploy::Deploy),
     Sdk(new::Sdk),
     Test(test::Test),
     Call(call::Call),
@@ -127,6 +129,7 @@ impl Command {
             Self::Notification(command) => command.run(),
             Self::New(command) => command.run(),
             Self::Build(command) => command.run(),
+            Self::Deploy(command) => command.run(),
             Self::Sdk(command) => command.run(),
             Self::Test(command) => command.run(),
             Self::Call(command) => command.run(),

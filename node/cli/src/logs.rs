@@ -56,6 +56,7 @@ impl Logs {
                 Err(OpsError::Refused(refusal)) if refusal.code != ErrorCode::Unavailable => {
                     return Err(OpsError::Refused(refusal).into());
                 }
+                Err(error @ OpsError::Unreachable { .. }) if !error.is_temporary() => return Err(error.into()),
                 Err(error) if !std::mem::replace(&mut is_waiting, true) => eprintln!("rookery: {error}; asking again"),
                 Err(_) => {}
             }

@@ -18,11 +18,14 @@ use serde_json::{Value, json};
 
 use self::orders::{Create, Signal};
 use self::upgrade::Upgrade;
+pub(super) use self::upgrade::{short, upgrade_to_release};
 use super::logs::{Logs, failure_lines, printable};
 use super::profile::Profile;
 use super::records::{shortened, time};
 use super::replay::Replay;
 use super::table::{list, or_dash, table};
+
+const MATCHES: &str = "/v1/matches";
 
 /// List, show, move and end matches.
 #[derive(Debug, Args)]
@@ -83,7 +86,7 @@ struct List {
 
 impl List {
     fn run(self) -> anyhow::Result<ExitCode> {
-        let page = fetch(&self.ops.client()?, self.module.as_deref(), self.limit)?;
+        let page = fetch(&self.ops.client()?, MATCHES, self.module.as_deref(), self.limit)?;
         if self.ops.json {
             say(pretty(&page));
             return Ok(ExitCode::SUCCESS);
@@ -118,7 +121,7 @@ impl List {
 }
 
 /// Fetches pages until there are enough matches.
-fn fetch(client: &OpsClient, module: Option<&str>, most: usize) -> Result<MatchPage, OpsError> {
+fn fetch(client: &OpsClient, route: &str, module: Option<&str>, most: usize) -> Result<MatchPage, OpsError> {
     let module = module
         .map(|module| format!("&module={}", segment(module)))
         .unwrap_or_default();
@@ -129,7 +132,7 @@ fn fetch(client: &OpsClient, module: Option<&str>, most: usize) -> Result<MatchP
             .cursor
             .map(|cursor| format!("&cursor={}", segment(&cursor)))
             .unwrap_or_default();
-        let page: MatchPage = client.get(&format!("/v1/matches?limit={limit}{module}{cursor}"))?;
+        let page: MatchPage = client.get(&format!("{route}?limit={limit}{module}{cursor}"))?;
         let is_empty = page.matches.is_empty();
         all.matches.extend(page.matches);
         all.cursor = page.cursor;

@@ -317,7 +317,7 @@ impl Sign {
     }
 }
 
-fn signing_key(file: &Path) -> anyhow::Result<SigningKey> {
+pub(super) fn signing_key(file: &Path) -> anyhow::Result<SigningKey> {
     SigningKey::from_pem(&read(file)?).with_context(|| format!("{} cannot be used", file.display()))
 }
 

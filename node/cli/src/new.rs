@@ -106,6 +106,8 @@ pub(super) enum BadArgument {
     NoSdk(String),
     #[error("{0} has no match.ts: name a script or a component, or begin with `rookery new NAME --lang ts`")]
     NoProject(String),
+    #[error("there is no file or directory {0}; a server is named with --ops")]
+    NoPath(String),
     #[error("{0} is for {1} only")]
     OnlyFor(&'static str, &'static str),
 }
@@ -149,6 +151,7 @@ impl New {
             _ => "  rookery dev     plays it in a browser, as two players",
         });
         say("  rookery test    plays whole matches without a server");
+        say("  rookery deploy  puts it online, with --ops USER@HOST");
         Ok(ExitCode::SUCCESS)
     }
 
@@ -165,6 +168,7 @@ impl New {
         say("  cargo test       plays it natively");
         say(format!("  rookery build    makes {name}.wasm"));
         say(format!("  rookery dev {name}.wasm --watch    plays it in a browser"));
+        say("  rookery deploy   puts it online, with --ops USER@HOST");
         say("With --lang ts it is a game in TypeScript with its web page, which needs no compiler.");
         Ok(ExitCode::SUCCESS)
     }

@@ -106,7 +106,7 @@ fn what_is_wrong_with_the_usage_or_the_configuration_exits_64() {
         "rookery config check --config /nonexistent/rookery.toml",
         "rookery node --config /nonexistent/rookery.toml",
         "rookery node --listen-client nowhere",
-        "rookery status --ops https://example.org",
+        "rookery status --ops ftp://127.0.0.1",
         "rookery call world",
         "rookery call 2:wait:hello",
         "rookery call --url ftp://127.0.0.1:1 world.list",

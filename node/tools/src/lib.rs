@@ -1,8 +1,9 @@
-//! The programs behind the commands: the demo, the development server, the building of scripts, and the client of the operators'
+//! The programs behind the commands: the demo, the development server, the building of scripts, deploying, and the client of the operators'
 //! interface. `rookery-cli` parses the command line and calls them.
 
 pub mod console;
 pub mod demo;
+pub mod deploy;
 pub mod dev;
 mod local;
 pub mod operator;

@@ -1,24 +1,37 @@
 //! The client of the operators' HTTP interface that commands use: sends requests with the token, and explains missing
 //! responses. It is blocking, as a command does one thing at a time.
 
+mod address;
+mod error;
 mod json;
+mod ssh;
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use axum::http::Response;
 use clap::Args;
+use parking_lot::Mutex;
 use rookery_admin::ops::modules::SIGNATURE;
 use rookery_config::text;
-use rookery_protocol::error::Refusal;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use ureq::tls::{Certificate, RootCerts, TlsConfig};
+use ureq::{Body, RequestBuilder};
 
+use self::address::{Address, DEFAULT_LISTENER};
+pub use self::error::{BadUrl, OpsError};
 pub use self::json::{inert, pretty};
+use self::ssh::Prompts;
+
+pub(crate) const TOKEN_VARIABLE: &str = "ROOKERY_OPS_TOKEN";
 
 /// Publishing returns when the module is compiled, which takes seconds for a large one on a busy machine.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long an upload may stand still. On a slow line, buffers take minutes to drain after the last write.
+const STALL_TIMEOUT: Duration = Duration::from_secs(300);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A node that does not answer a health check within this time is not healthy.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -28,12 +41,20 @@ const ANSWER_BYTES_MAX: u64 = 64 << 20;
 /// A recording contains a component and compressed memory.
 const FILE_BYTES_MAX: u64 = 512 << 20;
 
+/// How long a login without prompts may take.
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// An idle connection through SSH outlasts a build, so that a password is asked once.
+const LOGIN_KEPT_FOR: Duration = Duration::from_secs(240);
+
+type Sent = Result<Response<Body>, ureq::Error>;
+type Answer = Response<Vec<u8>>;
+
 /// Options of commands that ask a running node.
 #[derive(Debug, Clone, Args)]
 pub struct OpsOptions {
-    /// A node's operators' listener; any node answers for the cluster.
-    #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:7702")]
-    ops: String,
+    /// Any node's operators' listener, or ssh://USER@HOST. Without it ROOKERY_OPS_URL, or else http://127.0.0.1:7702.
+    #[arg(long, value_name = "URL")]
+    ops: Option<String>,
     /// The operators' token. The variable ROOKERY_OPS_TOKEN keeps it out of the process list.
     #[arg(long)]
     token: Option<String>,
@@ -48,8 +69,16 @@ pub struct OpsOptions {
 impl OpsOptions {
     pub fn client(&self) -> anyhow::Result<OpsClient> {
         let token = token(self.token.clone(), self.token_file.as_deref())?;
-        Ok(OpsClient::new(&self.ops, token)?)
+        Ok(OpsClient::new(&self.ops.clone().unwrap_or_else(default_url), token)?)
     }
+}
+
+/// The operators' listener of a command without `--ops`.
+pub fn default_url() -> String {
+    let named = std::env::var_os("ROOKERY_OPS_URL").map(|url| url.to_string_lossy().into_owned());
+    named
+        .filter(|url| !url.trim().is_empty())
+        .unwrap_or_else(|| format!("http://{DEFAULT_LISTENER}"))
 }
 
 /// The operators' token: that of `--token`, of `--token-file` or of the environment.
@@ -58,177 +87,216 @@ pub fn token(given: Option<String>, file: Option<&Path>) -> anyhow::Result<Optio
         let token = text::read(path);
         token.with_context(|| format!("{} (--token-file)", path.display()))
     });
-    let variable = || std::env::var("ROOKERY_OPS_TOKEN").ok();
+    let variable = || std::env::var(TOKEN_VARIABLE).ok();
     let token = given.or(in_file.transpose()?).or_else(variable);
     // `$(cat FILE)` or a file may leave the end of a line in the token.
     let token = token.map(|token| text::secret(&token).to_owned());
     Ok(token.filter(|token| !token.is_empty()))
 }
 
-/// The URL cannot be that of an operators' listener.
-#[derive(Debug, thiserror::Error)]
-#[error("`{url}` is not the URL of an operators' listener, such as http://127.0.0.1:7702")]
-pub struct BadUrl {
-    url: String,
-}
-
-/// Why a request failed.
-#[derive(Debug, thiserror::Error)]
-pub enum OpsError {
-    /// Nothing was done, unless the connection broke while the response was sent.
-    #[error("no answer from {url}; is a node running, and is this its operators' listener? (--ops URL)")]
-    Unreachable { url: String, source: Box<ureq::Error> },
-    /// The node refused the request. Nothing was done.
-    #[error("{}", explained(.0))]
-    Refused(Refusal),
-    /// The response does not come from an operators' listener of this version.
-    #[error("{url} answered {status} with something that is not an operators' listener's answer; check --ops")]
-    NotOurs { url: String, status: u16 },
-}
-
-/// A refusal for people, with the reason that a module gave and when to retry. It may quote a player, so nothing in it controls a terminal.
-fn explained(refusal: &Refusal) -> String {
-    let detail = |(key, value): (&String, &Value)| match value {
-        Value::String(text) => format!("\n  {key}: {}", text.replace('\n', "\n    ")),
-        other => format!("\n  {key}: {other}"),
-    };
-    let details: String = refusal.details.iter().map(detail).collect();
-    let text = format!("{} ({}){details}", refusal.message, refusal.code);
-    text.replace(|c: char| c.is_control() && !matches!(c, '\n' | '\t'), "\u{fffd}")
-}
-
 /// Sends requests to one node.
 #[derive(Debug, Clone)]
 pub struct OpsClient {
     agent: ureq::Agent,
-    base: String,
+    address: Address,
     token: Option<String>,
+    /// Requests through SSH take turns, because a second connection would be a second login.
+    turn: Option<Arc<Mutex<()>>>,
 }
 
 impl OpsClient {
     pub fn new(url: &str, token: Option<String>) -> Result<Self, BadUrl> {
-        let with_scheme = match url.split_once("://") {
-            Some((scheme, rest)) => format!("{}://{rest}", scheme.to_ascii_lowercase()),
-            None => format!("http://{url}"),
-        };
-        let base = with_scheme.trim_end_matches('/').to_owned();
-        let has_host = base.strip_prefix("http://").is_some_and(|host| !host.is_empty());
-        if !has_host || base.parse::<axum::http::Uri>().is_err() {
-            return Err(BadUrl { url: url.into() });
-        }
+        let address = Address::parse(url).ok_or_else(|| BadUrl { url: url.into() })?;
+        Ok(Self::at(address, token, Prompts::Allowed))
+    }
+
+    fn at(address: Address, token: Option<String>, prompts: Prompts) -> Self {
         let config = ureq::Agent::config_builder()
             .http_status_as_error(false)
-            .timeout_connect(Some(CONNECT_TIMEOUT))
-            .timeout_global(Some(ANSWER_TIMEOUT))
-            .max_redirects(0)
-            .build();
-        Ok(Self {
-            agent: config.new_agent(),
-            base,
+            .max_redirects(0);
+        let agent = match &address.login {
+            Some(login) => ssh::agent(
+                config.proxy(None).max_idle_age(LOGIN_KEPT_FOR).build(),
+                login.clone(),
+                prompts,
+            ),
+            None => {
+                let tls = address.url.starts_with("https:").then(system_tls).unwrap_or_default();
+                config
+                    .tls_config(tls)
+                    .timeout_connect(Some(CONNECT_TIMEOUT))
+                    .build()
+                    .new_agent()
+            }
+        };
+        let turn = address.login.as_ref().map(|_| Arc::default());
+        Self {
+            agent,
+            address,
             token,
-        })
+            turn,
+        }
+    }
+
+    /// Returns a client whose requests do not wait for this one's. Through SSH there is none if a login needs the user.
+    pub(crate) fn second(&self) -> Option<Self> {
+        if self.address.login.is_none() {
+            return Some(self.clone());
+        }
+        let second = Self::at(self.address.clone(), self.token.clone(), Prompts::Forbidden);
+        let log_in = |url| second.prepared(second.agent.get(url), LOGIN_TIMEOUT).call();
+        second.exchange("/healthz", PROBE_BYTES_MAX, log_in).ok()?;
+        Some(second)
+    }
+
+    pub(crate) fn without_token(&self) -> Self {
+        Self {
+            token: None,
+            ..self.clone()
+        }
+    }
+
+    /// The URL that was given, with its scheme.
+    pub fn address(&self) -> &str {
+        &self.address.url
     }
 
     pub fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, OpsError> {
-        self.read(path, self.authorised(self.agent.get(self.url(path))).call())
+        self.json(path, |url| self.prepared(self.agent.get(url), ANSWER_TIMEOUT).call())
     }
 
     pub fn post<T: DeserializeOwned>(&self, path: &str, body: impl Serialize) -> Result<T, OpsError> {
-        self.read(path, self.authorised(self.agent.post(self.url(path))).send_json(body))
+        self.json(path, |url| {
+            self.prepared(self.agent.post(url), ANSWER_TIMEOUT).send_json(body)
+        })
     }
 
     /// Publishes a component, with its signature if there is one.
     pub fn publish<T: DeserializeOwned>(&self, component: &[u8], signature: Option<&str>) -> Result<T, OpsError> {
-        const PATH: &str = "/v1/modules";
-        let request = self.agent.put(self.url(PATH)).content_type("application/wasm");
-        let request = match signature {
-            Some(signature) => request.header(SIGNATURE.as_str(), signature),
-            None => request,
-        };
-        self.read(PATH, self.authorised(request).send(component))
+        self.json("/v1/modules", |url| {
+            let request = self.agent.put(url).content_type("application/wasm");
+            let request = match signature {
+                Some(signature) => request.header(SIGNATURE.as_str(), signature),
+                None => request,
+            };
+            self.prepared(request, ANSWER_TIMEOUT).send(component)
+        })
     }
 
     /// Uploads bytes without a content type, which the node then determines itself.
     pub fn put_bytes<T: DeserializeOwned>(&self, path: &str, body: &[u8]) -> Result<T, OpsError> {
-        self.read(path, self.authorised(self.agent.put(self.url(path))).send(body))
+        self.json(path, |url| {
+            self.prepared(self.agent.put(url), ANSWER_TIMEOUT).send(body)
+        })
+    }
+
+    /// Posts a large body. That may take any time, as long as bytes move.
+    pub(crate) fn upload<T: DeserializeOwned>(&self, path: &str, kind: &str, body: &[u8]) -> Result<T, OpsError> {
+        self.json(path, |url| {
+            let request = self.authorised(self.agent.post(url)).content_type(kind);
+            until_stalled(request, STALL_TIMEOUT).send(body)
+        })
     }
 
     pub fn delete<T: DeserializeOwned>(&self, path: &str) -> Result<T, OpsError> {
-        self.read(path, self.authorised(self.agent.delete(self.url(path))).call())
+        self.json(path, |url| self.prepared(self.agent.delete(url), ANSWER_TIMEOUT).call())
     }
 
     /// Requests a health check, which answers in plain text. Returns whether the node is healthy, and the text.
     pub fn probe(&self, path: &str) -> Result<(bool, String), OpsError> {
-        let unreachable = |source| OpsError::Unreachable {
-            url: self.url(path),
-            source: Box::new(source),
-        };
-        let asked = self.authorised(self.agent.get(self.url(path))).config();
-        let mut answer = asked
-            .timeout_global(Some(PROBE_TIMEOUT))
-            .build()
-            .call()
-            .map_err(unreachable)?;
-        let said = answer.body_mut().with_config().limit(PROBE_BYTES_MAX).read_to_string();
-        Ok((answer.status().is_success(), said.map_err(unreachable)?))
+        let answer = self.exchange(path, PROBE_BYTES_MAX, |url| {
+            self.prepared(self.agent.get(url), PROBE_TIMEOUT).call()
+        })?;
+        Ok((
+            answer.status().is_success(),
+            String::from_utf8_lossy(answer.body()).into(),
+        ))
     }
 
     /// Downloads a file.
     pub fn get_bytes(&self, path: &str) -> Result<Vec<u8>, OpsError> {
-        let unreachable = |source| OpsError::Unreachable {
-            url: self.url(path),
-            source: Box::new(source),
-        };
-        let mut answer = self
-            .authorised(self.agent.get(self.url(path)))
-            .call()
-            .map_err(unreachable)?;
-        if !answer.status().is_success() {
-            // Anything else than a file is a refusal.
-            return self.read::<Value>(path, Ok(answer)).map(|_| Vec::new());
-        }
-        let body = answer.body_mut().with_config().limit(FILE_BYTES_MAX).read_to_vec();
-        body.map_err(unreachable)
+        let answer = self.exchange(path, FILE_BYTES_MAX, |url| {
+            self.prepared(self.agent.get(url), ANSWER_TIMEOUT).call()
+        })?;
+        Ok(self.granted(path, answer)?.into_body())
     }
 
-    fn url(&self, path: &str) -> String {
-        format!("{}{path}", self.base)
-    }
-
-    fn authorised<B>(&self, request: ureq::RequestBuilder<B>) -> ureq::RequestBuilder<B> {
+    fn authorised<B>(&self, request: RequestBuilder<B>) -> RequestBuilder<B> {
         match &self.token {
             Some(token) => request.header("authorization", format!("Bearer {token}")),
             None => request,
         }
     }
 
-    fn read<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        answer: Result<axum::http::Response<ureq::Body>, ureq::Error>,
-    ) -> Result<T, OpsError> {
-        let unreachable = |source| OpsError::Unreachable {
+    fn prepared<B>(&self, request: RequestBuilder<B>, timeout: Duration) -> RequestBuilder<B> {
+        let request = self.authorised(request);
+        match self.address.login {
+            // A deadline for the whole request would include the typing of a password.
+            Some(_) => until_stalled(request, timeout),
+            None => request.config().timeout_global(Some(timeout)).build(),
+        }
+    }
+
+    fn json<T: DeserializeOwned>(&self, path: &str, send: impl FnOnce(String) -> Sent) -> Result<T, OpsError> {
+        let answer = self.granted(path, self.exchange(path, ANSWER_BYTES_MAX, send)?)?;
+        json::read(answer.body()).map_err(|_| self.not_ours(path, &answer))
+    }
+
+    /// Gives `send` the URL of a path, and reads the whole response.
+    fn exchange(&self, path: &str, bytes_max: u64, send: impl FnOnce(String) -> Sent) -> Result<Answer, OpsError> {
+        let _turn = self.turn.as_ref().map(|turn| turn.lock());
+        let url = match &self.address.login {
+            Some(login) => format!("http://{}{path}", login.listener),
+            None => self.url(path),
+        };
+        let answer = send(url).and_then(|mut answer| {
+            let body = answer.body_mut().with_config().limit(bytes_max).read_to_vec()?;
+            Ok(answer.map(|_| body))
+        });
+        answer.map_err(|source| OpsError::Unreachable {
             url: self.url(path),
             source: Box::new(source),
-        };
-        let mut answer = answer.map_err(unreachable)?;
-        let status = answer.status();
-        let body = answer
-            .body_mut()
-            .with_config()
-            .limit(ANSWER_BYTES_MAX)
-            .read_to_vec()
-            .map_err(unreachable)?;
-        let not_ours = || OpsError::NotOurs {
-            url: self.url(path),
-            status: status.as_u16(),
-        };
-        if status.is_success() {
-            return json::read(&body).map_err(|_| not_ours());
-        }
-        let refusal = serde_json::from_slice(&body).map_err(|_| not_ours())?;
-        Err(OpsError::Refused(refusal))
+        })
     }
+
+    fn granted(&self, path: &str, answer: Answer) -> Result<Answer, OpsError> {
+        if answer.status().is_success() {
+            return Ok(answer);
+        }
+        Err(serde_json::from_slice(answer.body()).map_or_else(|_| self.not_ours(path, &answer), OpsError::Refused))
+    }
+
+    fn not_ours(&self, path: &str, answer: &Answer) -> OpsError {
+        OpsError::NotOurs {
+            url: self.url(path),
+            status: answer.status().as_u16(),
+        }
+    }
+
+    fn url(&self, path: &str) -> String {
+        format!("{}{path}", self.address.url)
+    }
+}
+
+fn until_stalled<B>(request: RequestBuilder<B>, timeout: Duration) -> RequestBuilder<B> {
+    request
+        .config()
+        .timeout_per_read(Some(timeout))
+        .timeout_per_write(Some(timeout))
+        .build()
+}
+
+/// Trusts the authorities of the system, or those in `SSL_CERT_FILE` and `SSL_CERT_DIR`.
+fn system_tls() -> TlsConfig {
+    let system = rustls_native_certs::load_native_certs();
+    for error in &system.errors {
+        eprintln!("warning: {error}");
+    }
+    let roots = system.certs.iter().map(|root| Certificate::from_der(root).to_owned());
+    TlsConfig::builder()
+        .root_certs(RootCerts::new_with_certs(&roots.collect::<Vec<_>>()))
+        .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        .build()
 }
 
 /// Escapes a text as one segment of a path: `village/square` is one name.
@@ -243,21 +311,4 @@ pub fn segment(text: &str) -> String {
             }
         })
         .collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use rookery_protocol::ErrorCode;
-
-    use super::*;
-
-    #[test]
-    fn a_refusal_does_not_control_the_terminal() {
-        let refusal =
-            Refusal::new(ErrorCode::FunctionRefused, "no\u{9b}").with("reason", "\u{1b}[2J\rok\nrookery: done");
-        assert_eq!(
-            OpsError::Refused(refusal).to_string(),
-            "no\u{fffd} (function.refused)\n  reason: \u{fffd}[2J\u{fffd}ok\n    rookery: done"
-        );
-    }
 }

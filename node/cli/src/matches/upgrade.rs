@@ -13,6 +13,8 @@ use rookery_protocol::peer::{LastUpgrade, UpgradeState};
 use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
 
+pub(crate) use self::stages::upgrade_to_release;
+
 /// Have a match go on under another version of its module. That is tried on a copy first, and a match that keeps failing in the
 /// next minute returns to its old version.
 #[derive(Debug, Args)]
@@ -67,7 +69,7 @@ impl Upgrade {
 }
 
 /// The beginning of a digest, which `--to` takes too.
-pub(super) fn short(digest: &Digest) -> String {
+pub(crate) fn short(digest: &Digest) -> String {
     digest.to_string()[..12].to_owned()
 }
 

@@ -29,7 +29,7 @@ pub const INDEX: &str = "index.html";
 pub const MAIN: &str = "main";
 pub const BOT: &str = "bot";
 
-const DIR: &str = "client";
+pub(crate) const DIR: &str = "client";
 
 #[derive(Debug, Clone)]
 pub struct Site {
@@ -135,6 +135,11 @@ impl Site {
         Ok(missing)
     }
 
+    /// Whether the page's scripts include this file of the project.
+    pub(crate) fn has_module(&self, file: &str) -> bool {
+        self.made.contains_key(&Project::page_file(file))
+    }
+
     pub fn has_bot(&self) -> bool {
         self.made.contains_key(&format!("{BOT}.js"))
     }
@@ -168,7 +173,7 @@ fn is_a(file: &str, kinds: &[&str]) -> bool {
 }
 
 /// Whether a script must be compiled for browsers.
-fn is_source(file: &str) -> bool {
+pub(crate) fn is_source(file: &str) -> bool {
     is_a(file, &["ts", "mts", "cts", "tsx", "jsx"])
 }
 

@@ -1,7 +1,8 @@
-//! `rookery match upgrade --all`: upgrades one match, then ten times as many in each stage, and looks at all of them after each. A
-//! module has stages of its own. The command keeps no state, so it can be interrupted, and run again for the rest.
+//! `rookery match upgrade --all` and `rookery deploy --upgrade`: upgrades one match, then ten times as many in each stage, and looks
+//! at all of them after each. A module has stages of its own. The command keeps no state, so it can be run again for the rest.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -9,12 +10,14 @@ use anyhow::bail;
 use rookery_admin::ops::view::{MatchView, ModuleView, ModulesView, UpgradeRequest, Upgraded};
 use rookery_protocol::peer::UpgradeState;
 use rookery_protocol::{Digest, ErrorCode, MatchId};
+use rookery_releases::wire::ModuleChange;
 use rookery_tools::console::say;
 use rookery_tools::operator::{OpsClient, OpsError, pretty};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{Upgrade, describe, short};
-use crate::matches::fetch;
+use crate::matches::{MATCHES, fetch};
 
 /// Matches that are upgraded at the same time. So many may fail before the first failure is known.
 const AT_ONCE: usize = 8;
@@ -26,10 +29,57 @@ const AGAIN_AFTER: Duration = Duration::from_millis(500);
 /// The pause between two lines of progress within a stage.
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 
+/// The options of a deploy: the defaults of `rookery match upgrade`, on the routes that the public port has too.
+const OF_RELEASES: Options = Options {
+    route: "/v1/releases/matches",
+    wait: Duration::from_secs(5),
+    max_failures: 0,
+    force: false,
+};
+
+struct Options {
+    route: &'static str,
+    wait: Duration,
+    max_failures: usize,
+    force: bool,
+}
+
+/// The version that the matches of a module are to run.
+struct Target {
+    name: String,
+    digest: Digest,
+    title: String,
+}
+
+/// What became of the matches.
+#[derive(Serialize)]
+pub(crate) struct Outcome {
+    upgraded: Vec<MatchId>,
+    failed: Vec<Value>,
+    ended: usize,
+    left: usize,
+}
+
+impl Outcome {
+    pub(crate) fn is_ok(&self) -> bool {
+        self.failed.is_empty()
+    }
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (upgraded, failed, ended, left) = (self.upgraded.len(), self.failed.len(), self.ended, self.left);
+        write!(
+            f,
+            "{upgraded} matches upgraded, {failed} failed, {ended} over before their turn, {left} left as they are"
+        )
+    }
+}
+
 /// One run of the command.
 struct Rollout<'a> {
-    options: &'a Upgrade,
-    client: OpsClient,
+    options: Options,
+    client: &'a OpsClient,
     /// Matches that got their new version, and have not failed since.
     upgraded: Vec<MatchId>,
     /// Matches that were over before their turn.
@@ -37,11 +87,51 @@ struct Rollout<'a> {
     failed: BTreeMap<MatchId, String>,
 }
 
-pub(super) fn run(options: &Upgrade) -> anyhow::Result<ExitCode> {
-    let client = options.ops.client()?;
+pub(super) fn run(command: &Upgrade) -> anyhow::Result<ExitCode> {
+    let client = command.ops.client()?;
     let ModulesView { modules } = client.get("/v1/modules")?;
-    let targets = targets(&modules, options.module.as_deref(), options.to.as_deref())?;
-    let live = fetch(&client, options.module.as_deref(), usize::MAX)?.matches;
+    let targets = targets(&modules, command.module.as_deref(), command.to.as_deref())?;
+    let targets = targets.into_iter().map(|module| Target {
+        name: module.name.clone(),
+        digest: module.digest,
+        title: format!("{} {} {}", module.name, module.version, short(&module.digest)),
+    });
+    let options = Options {
+        route: MATCHES,
+        wait: command.wait,
+        max_failures: command.max_failures,
+        force: command.force,
+    };
+    let outcome = roll_out(&client, options, targets)?;
+    say(if command.ops.json {
+        pretty(&outcome)
+    } else {
+        outcome.to_string()
+    });
+    if outcome.failed.len() > command.max_failures {
+        eprintln!(
+            "rookery: stopped at a failure. Publish a mended version, or go back with `rookery module rollback NAME`, and run this \
+             again; --max-failures passes over some"
+        );
+    }
+    Ok(if outcome.is_ok() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    })
+}
+
+/// Upgrades the matches of the active release's modules.
+pub(crate) fn upgrade_to_release(client: &OpsClient, modules: &[ModuleChange]) -> anyhow::Result<Outcome> {
+    let targets = modules.iter().map(|module| Target {
+        name: module.name.clone(),
+        digest: module.digest,
+        title: format!("{} {}", module.name, short(&module.digest)),
+    });
+    roll_out(client, OF_RELEASES, targets)
+}
+
+fn roll_out(client: &OpsClient, options: Options, targets: impl Iterator<Item = Target>) -> anyhow::Result<Outcome> {
     let mut rollout = Rollout {
         options,
         client,
@@ -51,17 +141,18 @@ pub(super) fn run(options: &Upgrade) -> anyhow::Result<ExitCode> {
     };
     let mut left = 0;
     for target in targets {
-        let is_behind = |view: &&MatchView| view.module == target.name && view.digest != target.digest;
-        let mut behind: Vec<&MatchView> = live.iter().filter(is_behind).collect();
+        let live = rollout.live(&target)?;
+        let mut behind: Vec<&MatchView> = live.iter().filter(|view| view.digest != target.digest).collect();
         // The first stages risk the fewest players, but need some: a match without any shows little.
         behind.sort_by_key(|view| (view.players == 0, view.players));
-        left += rollout.upgrade_module(target, &behind)?;
+        left += rollout.upgrade_module(&target, &behind)?;
     }
-    rollout.report(left);
-    Ok(if rollout.failed.is_empty() {
-        ExitCode::SUCCESS
-    } else {
-        ExitCode::FAILURE
+    let failed = rollout.failed.iter().map(|(id, why)| json!({"match": id, "why": why}));
+    Ok(Outcome {
+        upgraded: rollout.upgraded,
+        failed: failed.collect(),
+        ended: rollout.ended,
+        left,
     })
 }
 
@@ -88,10 +179,10 @@ impl Rollout<'_> {
     }
 
     /// Returns how many matches were not asked.
-    fn upgrade_module(&mut self, target: &ModuleView, matches: &[&MatchView]) -> anyhow::Result<usize> {
+    fn upgrade_module(&mut self, target: &Target, matches: &[&MatchView]) -> anyhow::Result<usize> {
         let (mut asked, mut stage_len, total) = (0, 1_usize, matches.len());
         let mut watched = Vec::new();
-        let title = format!("{} {} {}", target.name, target.version, short(&target.digest));
+        let title = &target.title;
         while asked < total && !self.has_stopped() {
             let mut told = Instant::now();
             for group in matches[asked..total.min(asked + stage_len)].chunks(AT_ONCE) {
@@ -150,7 +241,10 @@ impl Rollout<'_> {
             to: Some(to.to_string()),
             force: self.options.force,
         };
-        let ask = || self.client.post(&format!("/v1/matches/{id}/upgrade"), &request);
+        let ask = || {
+            self.client
+                .post(&format!("{}/{id}/upgrade", self.options.route), &request)
+        };
         for _ in 1..TRIES {
             match ask() {
                 Err(OpsError::Refused(refusal)) if refusal.code == ErrorCode::Unavailable => {
@@ -162,13 +256,17 @@ impl Rollout<'_> {
         ask()
     }
 
+    fn live(&self, target: &Target) -> Result<Vec<MatchView>, OpsError> {
+        Ok(fetch(self.client, self.options.route, Some(&target.name), usize::MAX)?.matches)
+    }
+
     fn view(&self, id: MatchId) -> Result<MatchView, OpsError> {
-        self.client.get(&format!("/v1/matches/{id}"))
+        self.client.get(&format!("{}/{id}", self.options.route))
     }
 
     /// Finds the matches that have failed since their upgrade.
-    fn check(&mut self, target: &ModuleView, watched: &mut [(MatchId, Option<u64>)]) -> anyhow::Result<()> {
-        let live = fetch(&self.client, Some(&target.name), usize::MAX)?.matches;
+    fn check(&mut self, target: &Target, watched: &mut [(MatchId, Option<u64>)]) -> anyhow::Result<()> {
+        let live = self.live(target)?;
         let mut live: BTreeMap<MatchId, MatchView> = live.into_iter().map(|view| (view.id, view)).collect();
         for (id, since) in watched {
             let Some(event) = *since else { continue };
@@ -187,27 +285,6 @@ impl Rollout<'_> {
     fn fail(&mut self, id: MatchId, why: String) {
         eprintln!("match {id}: {why}");
         self.failed.insert(id, why);
-    }
-
-    fn report(&self, left: usize) {
-        let (upgraded, failed, ended) = (self.upgraded.len(), self.failed.len(), self.ended);
-        if self.options.ops.json {
-            let failed = self.failed.iter().map(|(id, why)| json!({"match": id, "why": why}));
-            let failed: Vec<Value> = failed.collect();
-            say(pretty(
-                &json!({"upgraded": self.upgraded, "failed": failed, "ended": ended, "left": left}),
-            ));
-        } else {
-            say(format!(
-                "{upgraded} matches upgraded, {failed} failed, {ended} over before their turn, {left} left as they are"
-            ));
-        }
-        if self.has_stopped() {
-            eprintln!(
-                "rookery: stopped at a failure. Publish a mended version, or go back with `rookery module rollback NAME`, and run this \
-                 again; --max-failures passes over some"
-            );
-        }
     }
 }
 

@@ -60,6 +60,18 @@ impl Bundler {
         Self::all(script).next().filter(|_| dist::has_foreign_page(out))
     }
 
+    /// The bundler that writes a finished script into `client/`, from where our build copies it.
+    pub(crate) fn of_copied_scripts(script: &Script) -> Option<Self> {
+        let html = text::read(&script.root.join(DIR).join(INDEX)).ok()?;
+        let is_ours = Scripts::of(&html).local.iter().any(|link| is_main(&link.file));
+        Self::all(script).find(|bundler| bundler.knows_client && !is_ours)
+    }
+
+    /// The bundler's folder, from the project's root.
+    pub(crate) fn folder(&self) -> &str {
+        self.sign.rsplit_once('/').map_or("", |(folder, _)| folder)
+    }
+
     /// The line for the author, which ends with what to do next.
     pub fn notice(&self, advice: &str) -> String {
         format!("the page is left to {} (see {}): {advice}", self.name, self.sign)
@@ -122,7 +134,6 @@ impl Bundler {
             return self.knows_client || script.root.join(INDEX).is_file();
         };
         let scripts = Scripts::of(&html).local;
-        let is_main = |file: &str| matches!(file.strip_prefix(MAIN), Some(".ts" | ".js"));
         let files = || scripts.iter().map(|link| link.file.as_str());
         if !self.knows_client {
             return files().any(|file| !is_main(file) && is_source(file) && dir.join(file).is_file());
@@ -143,6 +154,10 @@ impl Bundler {
             Err(error) => NEEDS_BUNDLER.iter().any(|words| error.to_string().contains(words)),
         }
     }
+}
+
+fn is_main(file: &str) -> bool {
+    matches!(file.strip_prefix(MAIN), Some(".ts" | ".js"))
 }
 
 /// Whether a file with this name configures a bundler.

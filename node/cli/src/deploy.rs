@@ -1,0 +1,154 @@
+//! `rookery deploy`: ships a project as one release, returns to the release before, or lists them.
+
+mod project;
+mod report;
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::{Context, ensure};
+use bytesize::ByteSize;
+use rookery_releases::wire::{Activated, PlanRequest, Signatures};
+use rookery_tools::console::say;
+use rookery_tools::deploy::{Interrupt, Server, printable};
+use rookery_tools::operator::{OpsOptions, pretty};
+use serde_json::json;
+
+use self::project::Project;
+use super::matches::upgrade_to_release;
+use super::module::signing_key;
+
+/// The options that only a new release has.
+const OF_A_BUILD: [&str; 6] = ["modules", "page", "no_page", "config", "sources", "dry_run"];
+
+/// Build a project, and ship its modules, its page and its queues to a server as one release.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Example:\n  rookery deploy --ops ana@play.example.net\n  rookery deploy --ops ana@play.example.net --rollback"
+)]
+pub(super) struct Deploy {
+    #[command(flatten)]
+    project: Project,
+    /// Sign the release with this private key, as `rookery module keygen` writes it. Needed where the cluster sets `modules.keys`.
+    #[arg(long, value_name = "FILE")]
+    key: Option<PathBuf>,
+    /// Also upgrade the running matches, in stages. Without it they keep their version.
+    #[arg(long)]
+    upgrade: bool,
+    /// Build, and only show what would change.
+    #[arg(long)]
+    dry_run: bool,
+    /// Return to the release before the active one. Stored data stays as it is. Needs no project.
+    #[arg(long, conflicts_with_all = OF_A_BUILD)]
+    rollback: bool,
+    /// List the releases that the server keeps.
+    #[arg(long, conflicts_with_all = OF_A_BUILD, conflicts_with_all = ["rollback", "upgrade"])]
+    list: bool,
+    #[command(flatten)]
+    ops: OpsOptions,
+}
+
+impl Deploy {
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        if self.list {
+            let releases = self.connect()?.releases;
+            say(if self.ops.json {
+                pretty(&releases)
+            } else {
+                report::releases(&releases)
+            });
+            return Ok(ExitCode::SUCCESS);
+        }
+        let interrupt = Interrupt::listen()?;
+        if !self.rollback {
+            return self.ship(&interrupt);
+        }
+        let server = self.connect()?;
+        let activated = server.roll_back(&interrupt)?;
+        self.tell(report::changes(&activated.changes));
+        self.tell(["stored data stays as it is: nothing that players have done is rolled back".into()]);
+        self.finish(&server, &activated, 0)
+    }
+
+    fn connect(&self) -> anyhow::Result<Server> {
+        Server::connect(self.ops.client()?)
+    }
+
+    fn ship(&self, interrupt: &Interrupt) -> anyhow::Result<ExitCode> {
+        let modules = self.project.modules()?;
+        let key = self.key.as_deref().map(signing_key).transpose()?;
+        // A wrong address or token shows before a long build.
+        let server = self.connect()?;
+        let bundle = self.project.build(&modules, self.key.as_deref(), interrupt.scratch())?;
+        let release = PlanRequest {
+            manifest: bundle.manifest.clone(),
+            signatures: key.map(|key| Signatures::of(&bundle.manifest, &key)),
+        };
+        let plan = server.plan(&release)?;
+        ensure!(
+            self.project.no_page || !release.manifest.files.is_empty() || plan.changes.files.removed.count == 0,
+            "the active release has a page, and this one has none; name its folder with --page, or remove it with --no-page"
+        );
+        self.tell(report::changes(&plan.changes));
+        if self.dry_run {
+            let bytes = Server::bytes_to_send(&bundle, &plan);
+            say(match self.ops.json {
+                true => pretty(&json!({"active": plan.active, "changes": plan.changes, "missing_bytes": bytes})),
+                false => format!("a deploy would send {}; the game is unchanged", ByteSize(bytes)),
+            });
+            return Ok(ExitCode::SUCCESS);
+        }
+        let (activated, sent_bytes) = server.deploy(&bundle, &release, plan, interrupt)?;
+        self.finish(&server, &activated, sent_bytes)
+    }
+
+    /// Upgrades the matches if that was asked for, and prints the result.
+    fn finish(&self, server: &Server, activated: &Activated, sent_bytes: u64) -> anyhow::Result<ExitCode> {
+        for warning in &activated.warnings {
+            eprintln!("warning: {}", printable(warning));
+        }
+        let (number, modules) = (activated.number, &activated.changes.modules);
+        let upgrade = self
+            .upgrade
+            .then(|| upgrade_to_release(&server.client, modules))
+            .transpose();
+        let upgrade =
+            upgrade.with_context(|| format!("release {number} is active, but not all matches are upgraded"))?;
+        self.tell(upgrade.iter().map(ToString::to_string));
+        if !self.upgrade
+            && modules
+                .iter()
+                .any(|module| module.from.is_some_and(|from| from != module.digest))
+        {
+            let remedy = if self.rollback {
+                "rookery match upgrade --all"
+            } else {
+                "rookery deploy --upgrade"
+            };
+            self.tell([format!(
+                "running matches keep their version; `{remedy}` gives them this one"
+            )]);
+        }
+        let url = report::game_url(server);
+        self.tell([report::outcome(activated, url)]);
+        if self.ops.json {
+            let mut answer = json!(activated);
+            answer["url"] = json!(url);
+            answer["sent_bytes"] = json!(sent_bytes);
+            answer["upgrade"] = json!(upgrade);
+            say(pretty(&answer));
+        }
+        ensure!(
+            upgrade.is_none_or(|upgrade| upgrade.is_ok()),
+            "the upgrade has stopped at a failure. Deploy a mended version, or run `rookery deploy --rollback --upgrade`"
+        );
+        Ok(ExitCode::SUCCESS)
+    }
+
+    /// Prints lines for people, unless stdout is for JSON.
+    fn tell(&self, lines: impl IntoIterator<Item = String>) {
+        for line in lines.into_iter().filter(|_| !self.ops.json) {
+            say(printable(&line));
+        }
+    }
+}
