@@ -34,6 +34,7 @@ install_tools() {
     ! asked unit cluster portable || wanted+=(promtool:prometheus)
     ! asked cluster measured slow portable || wanted+=(nginx:nginx-light haproxy:haproxy pgbouncer:pgbouncer ip:iproute2)
     ! asked unit cluster slow upgrade earlier client csharp scripts types browser packages manual world lives toolchains portable windows || wanted+=(npm:npm)
+    ! asked cluster portable || wanted+=(ssh:openssh-client /usr/sbin/sshd:openssh-server)
     ! asked csharp browser packages manual windows || wanted+=(chromium:chromium)
     ! asked packages || wanted+=(systemd-analyze:systemd zip:zip unzip:unzip)
     ! asked windows || wanted+=(x86_64-w64-mingw32-gcc:gcc-mingw-w64-x86-64-win32 wine:wine wineserver:wine64 zip:zip)

@@ -48,6 +48,7 @@ mod cluster {
     mod seeing;
     mod senders;
     mod settings;
+    mod shipping;
     mod shortcuts;
     mod slow;
     mod sockets;

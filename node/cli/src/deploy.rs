@@ -12,7 +12,7 @@ use rookery_releases::wire::{Activated, PlanRequest, Signatures};
 use rookery_tools::console::say;
 use rookery_tools::deploy::{Interrupt, Server, printable};
 use rookery_tools::operator::{OpsOptions, pretty};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use self::project::Project;
 use super::matches::upgrade_to_release;
@@ -44,6 +44,9 @@ pub(super) struct Deploy {
     /// List the releases that the server keeps.
     #[arg(long, conflicts_with_all = OF_A_BUILD, conflicts_with_all = ["rollback", "upgrade"])]
     list: bool,
+    /// Remove an inactive release, so that its files are no longer served.
+    #[arg(long, value_name = "N", conflicts_with_all = OF_A_BUILD, conflicts_with_all = ["rollback", "upgrade", "list"])]
+    remove: Option<u64>,
     #[command(flatten)]
     ops: OpsOptions,
 }
@@ -56,6 +59,15 @@ impl Deploy {
                 pretty(&releases)
             } else {
                 report::releases(&releases)
+            });
+            return Ok(ExitCode::SUCCESS);
+        }
+        if let Some(number) = self.remove {
+            let answer: Value = self.connect()?.client.delete(&format!("/v1/releases/{number}"))?;
+            say(if self.ops.json {
+                pretty(&answer)
+            } else {
+                format!("release {number} is removed")
             });
             return Ok(ExitCode::SUCCESS);
         }

@@ -101,7 +101,7 @@ impl List {
                 game_match.owner.clone(),
                 or_dash(game_match.backup.as_deref()),
                 or_dash(game_match.version.as_deref()),
-                upgrade::short(&game_match.digest),
+                short(&game_match.digest),
                 age(game_match.id, SystemTime::now()),
                 or_dash(label(game_match).map(|label| shortened(&label))),
             ]

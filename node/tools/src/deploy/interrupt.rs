@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use parking_lot::Mutex;
+use rookery_platform::signals::{Signal, Signals};
 use tempfile::TempDir;
-
-use crate::local::listen_for_stop;
 
 pub(super) const UNCHANGED: &str = "the game is unchanged";
 
@@ -22,7 +21,7 @@ impl Interrupt {
     pub fn listen() -> anyhow::Result<Self> {
         let scratch = TempDir::with_prefix("rookery-deploy-").context("cannot make a temporary folder")?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let mut stop = runtime.block_on(async { listen_for_stop() })?;
+        let mut stop = runtime.block_on(async { Signals::listen(&[Signal::Interrupt, Signal::Terminate]) })?;
         let outcome = Arc::new(Mutex::new(UNCHANGED.to_owned()));
         let (shared, dir) = (Arc::clone(&outcome), scratch.path().to_owned());
         std::thread::spawn(move || {

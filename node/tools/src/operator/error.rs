@@ -60,7 +60,10 @@ impl fmt::Display for OpsError {
                     "{url} redirects, and a token follows no redirect; give --ops the final address, with https://"
                 )
             }
-            Self::NotOurs { url, status: 413 } => write!(f, "{url} answered 413: a proxy limits the size of requests"),
+            Self::NotOurs { url, status: 413 } => write!(
+                f,
+                "{url} answered 413: a proxy limits the size of requests (client_max_body_size in nginx)"
+            ),
             Self::NotOurs { url, status } => {
                 write!(
                     f,
