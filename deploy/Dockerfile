@@ -29,7 +29,7 @@ EXPOSE 7700/tcp 7700/udp 7701/udp 7702/tcp
 # Only whether the process answers: what restarts unhealthy containers must not kill a node that drains or waits for its database. Whether
 # players may be sent to it says `rookery health`, or GET /readyz.
 HEALTHCHECK --interval=10s --timeout=3s --start-period=10s CMD ["rookery", "health", "--alive"]
-# SIGTERM drains; leave it the time (docker stop --time 30).
+# SIGTERM hands the matches over or parks them; leave it the time (docker run --stop-timeout 40).
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["rookery"]
 CMD ["node", "--log-format", "json"]

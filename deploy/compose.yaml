@@ -10,8 +10,8 @@ x-node: &node
     context: ..
     dockerfile: deploy/Dockerfile
   restart: unless-stopped
-  # Longer than drain.deadline, so that a stop drops nobody.
-  stop_grace_period: 30s
+  # 15 s longer than drain.deadline: a node must not be killed while it hands over or parks its matches.
+  stop_grace_period: 40s
   depends_on:
     store:
       condition: service_healthy

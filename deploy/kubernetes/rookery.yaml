@@ -29,7 +29,8 @@ spec:
   # Players come through here, or through the ingress in front of it. Any node serves any player.
   selector: {app: rookery}
   ports:
-    - {name: client, port: 7700, targetPort: client}
+    # By number, so that players get through whatever a merge has made of the container's list of ports.
+    - {name: client, port: 7700, targetPort: 7700}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -63,7 +64,7 @@ spec:
         prometheus.io/scrape: "true"
         prometheus.io/port: "7702"
     spec:
-      # Longer than drain.deadline: a node that drains must not be killed in the middle.
+      # 15 s longer than drain.deadline: a node must not be killed while it hands over or parks its matches.
       terminationGracePeriodSeconds: 40
       securityContext:
         runAsNonRoot: true
@@ -83,7 +84,8 @@ spec:
             - {name: client, containerPort: 7700}
             # For datagrams (docs/reference/datagrams.md), add this port and the three variables below. Players must reach each machine's address by
             # UDP, and a machine then has room for one pod. No service or ingress carries them.
-            # - {name: datagrams, containerPort: 7700, hostPort: 7700, protocol: UDP}
+            # Keep its containerPort apart from the others: `kubectl apply` merges ports by their number, whatever their protocol.
+            # - {name: datagrams, containerPort: 7703, hostPort: 7700, protocol: UDP}
             - {name: peer, containerPort: 7701, protocol: UDP}
             - {name: ops, containerPort: 7702}
           env:
@@ -100,7 +102,7 @@ spec:
             - {name: ROOKERY_LISTEN__CLIENT, value: "0.0.0.0:7700"}
             # `status.hostIP` serves only where it is the machine's public address.
             # - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
-            # - {name: ROOKERY_LISTEN__DATAGRAMS, value: "0.0.0.0:7700"}
+            # - {name: ROOKERY_LISTEN__DATAGRAMS, value: "0.0.0.0:7703"}
             # - {name: ROOKERY_ADVERTISE__DATAGRAMS, value: "$(HOST_IP):7700"}
             # The pods' network, where the ingress is: it says by X-Forwarded-For where players are. Without it they all count as one.
             - {name: ROOKERY_LISTEN__TRUSTED_PROXIES, value: "10.0.0.0/8"}

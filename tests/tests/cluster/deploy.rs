@@ -124,10 +124,6 @@ fn the_container_files_are_yaml_and_say_what_the_documents_say() {
         .unwrap();
     assert_eq!(pre_stop[1].as_str(), Some("drain"));
     assert_eq!(container["readinessProbe"]["httpGet"]["path"].as_str(), Some("/readyz"));
-    assert!(
-        pod["terminationGracePeriodSeconds"].as_integer() > Some(25),
-        "a drain is not cut short"
-    );
     assert_eq!(pod["securityContext"]["runAsNonRoot"].as_bool(), Some(true));
 
     let compose = documents("compose.yaml");
@@ -145,6 +141,45 @@ fn the_container_files_are_yaml_and_say_what_the_documents_say() {
     assert!(
         image.contains("\nUSER 10001\n") && image.contains("HEALTHCHECK") && image.contains("\"rookery\", \"health\"")
     );
+}
+
+/// `kubectl apply` merges a list of ports by their numbers alone. scripts/checks/kubernetes shows that on an API server.
+#[test]
+fn no_list_of_ports_for_kubernetes_has_a_number_twice_with_datagrams_turned_on() {
+    use saphyr::{LoadableYamlNode, Yaml};
+    let numbers = |owner: &Yaml<'_>, key: &str| {
+        let ports = owner["ports"].as_sequence().unwrap();
+        let numbers: BTreeSet<i64> = ports.iter().map(|port| port[key].as_integer().unwrap()).collect();
+        assert_eq!(numbers.len(), ports.len(), "a {key} of {numbers:?} is there twice");
+        numbers
+    };
+    let documents = Yaml::load_from_str(&read("kubernetes/rookery.yaml").replace("# - {", "- {")).unwrap();
+    let container = &documents[3]["spec"]["template"]["spec"]["containers"][0];
+    let declared = numbers(container, "containerPort");
+    let listened = variables_of(&container["env"])
+        .into_iter()
+        .filter(|(name, _)| name.starts_with("ROOKERY_LISTEN__"))
+        .filter_map(|(_, value)| Some(i64::from(value.parse::<SocketAddr>().ok()?.port())));
+    assert_eq!(declared, listened.collect());
+    for service in &documents[..2] {
+        assert!(numbers(&service["spec"], "port").is_subset(&declared));
+    }
+}
+
+#[test]
+fn no_supervisor_kills_a_node_that_is_still_stopping() {
+    // `drain.deadline`, and the time that `rookery node` gives itself after it.
+    const STOPS_WITHIN_S: u32 = 25 + 12;
+    for (file, key) in [
+        ("kubernetes/rookery.yaml", "terminationGracePeriodSeconds: "),
+        ("compose.yaml", "stop_grace_period: "),
+        ("packages/rookery.service", "TimeoutStopSec="),
+    ] {
+        let text = read(file);
+        let wait = text.lines().find_map(|line| line.trim().strip_prefix(key)).expect(key);
+        let wait_s: u32 = wait.trim_end_matches('s').parse().unwrap();
+        assert!(wait_s > STOPS_WITHIN_S, "{file} waits {wait_s} s");
+    }
 }
 
 /// Every variable that a container file sets, with a value in place of what is only known where it runs.
