@@ -1,4 +1,4 @@
-# Builds, tries and publishes the version of a tag. The steps are those of scripts/release; docs/internals/releasing.md lists the secrets.
+# Builds, tries and publishes the version of a tag. The steps are those of scripts/release; docs/internals/releasing.md lists the accounts.
 name: release
 
 on:
@@ -95,23 +95,31 @@ jobs:
     permissions:
       contents: write
       packages: write
+      # For trusted publishing at npm and NuGet.
+      id-token: write
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 24
+      # scripts/release reads its log, and tests/packages/publishing.mjs tries the version that is named here.
+      - run: npm install --global npm@11.19.1
       - uses: docker/setup-qemu-action@v3
       - uses: actions/download-artifact@v5
         with:
           name: packages
           path: target/packages
+      # Its key lasts an hour.
+      - id: nuget
+        uses: NuGet/login@v1
+        with:
+          user: ${{ vars.NUGET_USER }}
       - run: scripts/release publish
         env:
           GH_TOKEN: ${{ github.token }}
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
-          NUGET_KEY: ${{ secrets.NUGET_KEY }}
+          NUGET_KEY: ${{ steps.nuget.outputs.NUGET_API_KEY }}
           NUGET_SOURCE: ${{ vars.NUGET_SOURCE }}
           IMAGE: ${{ vars.IMAGE }}
           IMAGE_USER: ${{ vars.IMAGE_USER || github.actor }}
