@@ -2,13 +2,14 @@
 
 import { readFileSync } from "node:fs";
 import path from "node:path";
+import { fileURLToPath } from "node:url";
 
 /**
  * @typedef {{ title: string, file: string }} Entry `file` is a path from the repository's root
  * @typedef {{ title: string, entries: Entry[] }} Section
  */
 
-export const ROOT = path.resolve(import.meta.dirname, "../..");
+export const ROOT = path.resolve(fileURLToPath(import.meta.url), "../../..");
 
 /** @param {string} file @returns {string} */
 export const read = (file) => readFileSync(path.join(ROOT, file), "utf8");
@@ -36,7 +37,8 @@ export function summary(file) {
 }
 
 /**
- * Rewrites the links of a page that lead into the repository. `to` gets the file that one names; a link to nowhere becomes its text.
+ * Rewrites the links of a page that lead into the repository. `to` gets the file that one names; a link to nowhere becomes its text,
+ * and such a picture is left out.
  * @param {string} text @param {string} page @param {(file: string) => string | undefined} to @returns {string}
  */
 export function relink(text, page, to) {
@@ -44,6 +46,7 @@ export function relink(text, page, to) {
   return text.replace(codeOrLink, (whole, image, words, link, fragment = "") => {
     if (words === undefined) return whole;
     const target = to(link ? path.join(path.dirname(page), link) : page);
-    return target === undefined ? words : `${image}[${words}](${target}${fragment})`;
+    if (target === undefined) return image ? "" : words;
+    return `${image}[${words}](${target}${fragment})`;
   });
 }
