@@ -40,6 +40,7 @@ select_changed() {
                 tested+=(rookery-protocol rookery-config rookery-base rookery-cli rookery-sdk)
                 ;;&
             docs/* | llms.txt) ;;
+            site/src/packaged.mjs | site/src/contents.mjs) steps+=(packages) ;;&
             site/* | examples/tutorial/* | tests/manual/* | scripts/site | scripts/checks/manual) steps+=(shell scripts manual) ;;
             scripts/*/cache) steps+=(shell cache) ;;
             .github/*) steps+=(workflows) ;;
@@ -56,6 +57,9 @@ select_changed() {
             typescript/load/* | typescript/templates/* | typescript/view/* | typescript/vite/*) steps+=(scripts types) changed+=(rookery-tools) ;;
             typescript/compiler/*) changed+=(rookery-compiler) ;;
             typescript/*) steps+=(scripts) changed+=(rookery-script) ;;
+            deploy/kubernetes/*) steps+=(kubernetes) ;;&
+            deploy/packages/* | tests/packages/online*) steps+=(online) ;;&
+            scripts/checks/kubernetes | scripts/checks/online) steps+=(shell "${file##*/}") ;;
             deploy/* | tests/packages/*) steps+=(scripts packages) changed+=(rookery-tests) ;;
             tests/launch/*) steps+=(scripts upgrade slow earlier world lives) changed+=(rookery-tests) ;;
             tests/world/lives*) steps+=(scripts lives) ;;

@@ -105,6 +105,18 @@ step_packages() {
     counted tail -n 1 "$logs/packages.out" > /dev/null
 }
 
+# From the .deb and a name to a game over HTTPS, on a server in a container.
+step_online() {
+    if [ "$(id -u)" != 0 ]; then
+        remark 'online: skipped, since only root can start its container'
+        counted echo '1 skipped' && [ "${CI:-}" != true ]
+    else
+        counted scripts/checks/online --binary "$bin/rookery"
+    fi
+}
+
+step_kubernetes() { PATH=$tools/kubernetes/bin:$PATH counted scripts/checks/kubernetes; }
+
 # The pages, the site, and the tutorial's game at each chapter.
 step_manual() {
     local parts=()

@@ -29,6 +29,13 @@ from_conda() {
 # for_cargo PROGRAM VERSION: a subcommand of cargo. Compiling one takes minutes, so conda-forge comes first.
 for_cargo() { from_conda "$1" "$2" || cargo install --quiet --locked --root "$tools" "$1@$2"; }
 
+# These stay off the PATH, where their etcd would replace that of the step `world`.
+install_kubernetes() {
+    [ ! -x "$tools/kubernetes/bin/kube-apiserver" ] || return 0
+    echo "installing Kubernetes into $tools"
+    micromamba create -q -y -p "$tools/kubernetes" --override-channels -c conda-forge kubernetes-{server,client}=1.34 etcd
+}
+
 install_tools() {
     local wanted=()
     ! asked unit cluster portable || wanted+=(promtool:prometheus)
@@ -38,12 +45,14 @@ install_tools() {
     ! asked csharp browser packages manual windows || wanted+=(chromium:chromium)
     ! asked packages || wanted+=(systemd-analyze:systemd zip:zip unzip:unzip)
     ! asked windows || wanted+=(x86_64-w64-mingw32-gcc:gcc-mingw-w64-x86-64-win32 wine:wine wineserver:wine64 zip:zip)
-    ! asked csharp || wanted+=(openssl:openssl ip:iproute2)
+    ! asked online || wanted+=(npm:npm chromium:chromium certutil:libnss3-tools pebble:pebble sshd:openssh-server systemd-nspawn:systemd-container)
+    ! asked csharp online kubernetes || wanted+=(openssl:openssl ip:iproute2)
     ! asked shell workflows || wanted+=(shellcheck:shellcheck)
     from_debian "${wanted[@]}" || return
     ! asked unit cluster measured slow upgrade earlier rebuilt sim portable || for_cargo cargo-nextest 0.9.143 || return
     ! asked csharp || install_dotnet || return
     ! asked workflows || from_conda actionlint 1.7.12 || echo 'actionlint is missing: install it, or micromamba'
+    ! asked kubernetes || install_kubernetes || echo 'kube-apiserver, kubectl and etcd are needed: install them, or micromamba'
     ! asked licences || for_cargo cargo-deny 0.19.0 || return
     # Once for all steps, some of which run side by side.
     if asked slow upgrade earlier client csharp scripts types browser packages manual world lives portable windows && [ ! clients/typescript/node_modules/.package-lock.json -nt clients/typescript/package-lock.json ]; then
