@@ -225,7 +225,7 @@ fn shipped(table: Table, at: &str, others: &mut Vec<String>) -> Table {
             kept.insert(key, value);
         } else if let Value::Table(below) = value {
             let below = shipped(below, &path, others);
-            kept.extend((!below.is_empty()).then(|| (key, Value::Table(below))));
+            kept.extend((!below.is_empty()).then_some((key, Value::Table(below))));
         } else {
             others.push(path);
         }
