@@ -125,6 +125,12 @@ await play("vite.mjs", Tab, 700, async (stage, { first: binary, second: dir }) =
       await page.goto("about:blank");
       await job.interrupt();
     });
+    await check(`${vite}: a build for a deploy refuses the match's code`, async () => {
+      write("client/src/main.ts", 'import Game from "../../match.ts"; console.log(Game);');
+      const job = shop.start(`export ROOKERY_SERVER_SCRIPT="$(realpath game/match.ts)" && ${VITE} build`);
+      expect((await job.ended) !== 0 && job.output.includes("the server's code"), job.output);
+      write("client/src/main.ts", FILES["client/src/main.ts"]);
+    });
   }
   await stage.nobodyComplained();
   await shop.end();

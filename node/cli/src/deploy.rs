@@ -141,8 +141,15 @@ impl Deploy {
                 "running matches keep their version; `{remedy}` gives them this one"
             )]);
         }
-        let url = report::game_url(server);
-        self.tell([report::outcome(activated, url)]);
+        let (advertised, ops) = (
+            server.releases.url.as_deref().unwrap_or_default(),
+            server.client.address(),
+        );
+        if ops.starts_with("ssh:") && advertised.contains("//127.") {
+            eprintln!("warning: the node gives players a loopback address; see its listen.client and advertise.client");
+        }
+        let url = report::game_url(advertised, ops);
+        self.tell([report::outcome(activated, url.as_deref())]);
         if self.ops.json {
             let mut answer = json!(activated);
             answer["url"] = json!(url);

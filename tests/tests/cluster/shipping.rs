@@ -148,12 +148,10 @@ async fn a_signed_release_goes_through_the_public_port_upgrades_matches_and_is_r
         .fails("https://");
 
     desk.write("game.wasm", witness("stored", 1));
-    deploy("game.wasm").await.fails("unsigned");
-    let first = deploy("game.wasm --key module.key --json").await.json();
-    assert_eq!(
-        first["url"].as_str().unwrap().trim_end_matches('/'),
-        format!("https://{public}")
-    );
+    deploy("game.wasm").await.fails("--force");
+    deploy("game.wasm --force").await.fails("unsigned");
+    let first = deploy("game.wasm --force --key module.key --json").await.json();
+    assert_eq!(first["url"], format!("https://{public}"));
     let (ops, module) = (desk.node.ops(), &first["changes"]["modules"][0]);
     let (status, made) = ops
         .post("/v1/matches", json!({"module": module["name"], "name": "table"}))
@@ -161,11 +159,11 @@ async fn a_signed_release_goes_through_the_public_port_upgrades_matches_and_is_r
     assert!(status < 300, "{made}");
 
     desk.write("game.wasm", witness("stored", 2));
-    deploy("game.wasm --key module.key")
+    deploy("game.wasm --force --key module.key")
         .await
         .ok("running matches keep their version");
     assert_eq!(ops.match_view("table").await["digest"], module["digest"]);
-    deploy("game.wasm --key module.key --upgrade")
+    deploy("game.wasm --force --key module.key --upgrade")
         .await
         .ok("1 matches upgraded")
         .ok("release 2 is still active");

@@ -36,6 +36,9 @@ pub(super) struct Project {
     /// Ship the page's source maps. They hold your files as you wrote them.
     #[arg(long)]
     sources: bool,
+    /// Ship a module also if it fails the check, which plays it with made-up inputs.
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     compile: CompileOption,
 }
@@ -113,16 +116,16 @@ impl Project {
             None => read(path)?,
         };
         let report = with_progress(&component, || script::check(&engine, &component));
-        let Some(manifest) = report.manifest.as_ref().filter(|_| report.is_ok()) else {
+        let Some(manifest) = report.manifest.as_ref().filter(|_| report.is_ok() || self.force) else {
             bail!(
-                "the module of {} would be refused or fail its first player:\n{report}",
+                "the module of {} would be refused or fail its first player (--force tries it anyway):\n{report}",
                 path.display()
             );
         };
         for finding in report
             .findings
             .iter()
-            .filter(|finding| finding.severity == Severity::Warning)
+            .filter(|finding| finding.severity != Severity::Note)
         {
             eprintln!("warning: {}: {}", manifest.name, finding.text);
         }

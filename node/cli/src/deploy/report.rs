@@ -2,7 +2,8 @@
 
 use bytesize::ByteSize;
 use rookery_releases::wire::{Activated, Changes, Difference, ModuleChange, ReleaseView, ReleasesView};
-use rookery_tools::deploy::{Server, printable};
+use rookery_tools::deploy::printable;
+use url::{Host, Url};
 
 use crate::matches::short;
 use crate::records::time;
@@ -48,8 +49,20 @@ fn difference(title: &str, difference: &Difference, names_max: usize) -> Vec<Str
     lines.collect()
 }
 
-pub(super) fn game_url(server: &Server) -> Option<&str> {
-    server.releases.url.as_deref()
+/// Where players reach the game. A node that was told no name advertises its interface's address, which may be behind NAT.
+pub(super) fn game_url(advertised: &str, ops: &str) -> Option<String> {
+    let (mut url, given) = (Url::parse(advertised).ok()?, Url::parse(ops).ok());
+    match (url.host()?, given) {
+        (Host::Ipv4(_) | Host::Ipv6(_), _) if ops.starts_with("https:") => return Some(ops.into()),
+        // With an address in its path, the login is on another machine. A name without a dot is an alias of `ssh`.
+        (Host::Ipv4(ip), Some(given)) if ip.is_private() && given.scheme() == "ssh" && !given.path().contains(':') => {
+            if let Some(host) = given.host_str().filter(|host| host.contains('.')) {
+                url.set_host(Some(host)).ok()?;
+            }
+        }
+        _ => {}
+    }
+    Some(url.as_str().trim_end_matches('/').into())
 }
 
 pub(super) fn outcome(activated: &Activated, url: Option<&str>) -> String {
@@ -99,4 +112,32 @@ pub(super) fn releases(view: &ReleasesView) -> String {
     let (stored, most) = (ByteSize(view.stored_bytes), ByteSize(view.stored_bytes_max));
     lines.push(format!("{stored} of {most} stored (releases.storage)"));
     lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_games_url_is_one_that_the_author_can_open() {
+        for (advertised, ops, expected) in [
+            (
+                "https://play.example:443",
+                "ssh://a@box.example",
+                "https://play.example",
+            ),
+            ("https://10.0.0.5:7700", "https://play.example", "https://play.example"),
+            (
+                "http://10.0.0.5:7700",
+                "ssh://a@box.example:2222",
+                "http://box.example:7700",
+            ),
+            ("http://10.0.0.5:7700", "ssh://box", "http://10.0.0.5:7700"),
+            (
+                "http://10.0.0.5:7700",
+                "ssh://box.example/10.0.0.5:7702",
+                "http://10.0.0.5:7700",
+            ),
+        ] {
+            assert_eq!(super::game_url(advertised, ops).unwrap(), expected);
+        }
+    }
 }

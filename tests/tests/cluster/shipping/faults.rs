@@ -106,7 +106,7 @@ async fn an_interrupted_deploy_says_what_it_knows_and_the_next_sends_only_the_re
         })
         .await;
         let mut command = desk.command(&format!("deploy --page site {ops}"));
-        let mut child = command.stderr(Stdio::piped()).spawn().unwrap();
+        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         let pid = Pid::from_raw(child.id().unwrap() as i32).unwrap();
         tokio::select! {
             () = reached.notified() => kill_process(pid, Signal::INT).unwrap(),

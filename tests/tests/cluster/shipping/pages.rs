@@ -4,7 +4,7 @@ use std::os::unix::fs::symlink;
 
 use super::Desk;
 
-const MATCH: &str = "export const SECRET = 7; export default class { message() {} }";
+const MATCH: &str = "export const SECRET = 7; export default class { static manifest = { name: 'game' }; }";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_project_is_built_anew_and_ships_without_its_servers_code() {
@@ -95,7 +95,7 @@ async fn what_may_be_private_in_a_folder_is_left_out_or_refused_aloud() {
     desk.write("site/two\nlines", "");
     refused("site/two\nlines", "control character").await;
     desk.run("deploy --page .").await.fails("would become public");
-    desk.write("game.wasm", rookery_tests::harness::counter());
+    desk.write("game.wasm", rookery_tests::harness::bundled("duel"));
     desk.run("deploy game.wasm").await.fails("--no-page");
     desk.run("deploy game.wasm --no-page").await.ok("release 2 is active");
 }
