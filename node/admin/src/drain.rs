@@ -3,10 +3,11 @@
 //!
 //! All sessions are notified at once, each with its own time to leave, so that the players do not all reconnect to the
 //! other nodes at the same moment. Each session is closed when its time is over. Matches are moved to other nodes, some
-//! at a time, and the node waits until it is nobody's backup. A match that cannot be moved continues from its backup or its
-//! saved state when the node stops. One that has neither runs until the deadline and then fails with the reason `draining`.
-//! Invariant: no session is
-//! closed without being notified, and nothing continues after the deadline.
+//! at a time, and the node waits until it is nobody's backup. A node that parks its matches stops as soon as it is alone, and
+//! otherwise early enough to park what is left. Without parking, a match that cannot be moved continues from its backup or its saved
+//! state, or it runs until the deadline and then fails with the reason `draining`.
+//!
+//! Invariant: no session is closed without being notified, and nothing continues after the deadline.
 #![deny(clippy::disallowed_methods)]
 
 // The driver reads the clock.
@@ -28,6 +29,10 @@ const END_NOTICE_MS: u64 = 500;
 
 /// How long a node must see no other node before it counts as alone, because the view of the members may be wrong for a moment.
 const ALONE_AFTER_MS: u64 = 2_000;
+
+/// A third of a drain is reserved for parking, within these bounds, and never more than half.
+const PARKING_MIN_MS: u64 = 2_000;
+const PARKING_MAX_MS: u64 = 10_000;
 
 /// What is still on the node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -82,6 +87,8 @@ pub struct Drain {
     alone_since_ms: Option<u64>,
     /// Until when players may come for the last state of a match.
     serves_views_until_ms: u64,
+    /// The time that is reserved for parking; none if the node does not park.
+    parking_ms: Option<u64>,
     stopped: bool,
 }
 
@@ -95,8 +102,19 @@ impl Drain {
             ended_ms: None,
             alone_since_ms: Some(0),
             serves_views_until_ms: 0,
+            parking_ms: None,
             stopped: false,
         }
+    }
+
+    /// Leaves the matches that remain of a drain of this length to be parked, instead of ending them.
+    fn park(&mut self, within_ms: u64) {
+        self.parking_ms = Some((within_ms / 3).clamp(PARKING_MIN_MS, PARKING_MAX_MS).min(within_ms / 2));
+    }
+
+    /// No other node is in doubt. So if none takes players, this one is alone without a wait.
+    fn trust_view(&mut self) {
+        self.alone_since_ms = Some(0);
     }
 
     /// Has the node stay, within its deadline: only it has the last state of the matches that have ended on it.
@@ -118,6 +136,15 @@ impl Drain {
                 0 => true,
                 since_ms => now_ms >= since_ms + ALONE_AFTER_MS,
             };
+        let has_matches = !facts.matches.is_empty() || !facts.movable.is_empty();
+        if self
+            .parking_ms
+            .is_some_and(|parking_ms| is_alone || has_matches && left_ms <= parking_ms)
+        {
+            // The stop itself notifies the sessions, once their matches stand still.
+            self.stopped = true;
+            return out.push(Effect::Stop);
+        }
         // If there is no other node, players gain nothing from more time.
         let spread_ms = if is_alone {
             0
@@ -164,7 +191,7 @@ impl Drain {
                 && facts.movable.iter().all(|match_id| self.moved.contains(match_id));
         let has_moved_now = out.iter().any(|effect| matches!(effect, Effect::Move { .. }));
         let is_time = left_ms <= 2 * END_NOTICE_MS || is_alone;
-        if self.ended_ms.is_none() && is_time && !facts.matches.is_empty() {
+        if self.parking_ms.is_none() && self.ended_ms.is_none() && is_time && !facts.matches.is_empty() {
             self.ended_ms = Some(now_ms);
             let ends = facts.matches.iter().map(|match_id| Effect::End { match_id: *match_id });
             out.extend(ends);

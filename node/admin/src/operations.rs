@@ -2,6 +2,7 @@
 
 mod insight;
 mod orders;
+mod parked;
 mod recorded;
 mod silent;
 mod state;
@@ -178,14 +179,18 @@ impl Operator {
 
     /// Sends a request to the owner of a live match.
     async fn order(&self, target: &str, order: impl FnOnce(MatchId) -> PeerRequest) -> Result<(), Refusal> {
-        let row = self.row(target).await?;
+        let row = self.resumed_row(target).await?;
+        let order = order(row.id);
+        if row.is_parked() {
+            return self.order_parked(&row, &order).await;
+        }
         if !row.status.is_live() {
             return Err(Refusal::new(ErrorCode::MatchClosed, "the match is over").with("status", row.status.as_str()));
         }
         match self
             .parts
             .peers
-            .ask(&row.configuration.owner.name, &order(row.id), ASK_TIMEOUT)
+            .ask(&row.configuration.owner.name, &order, ASK_TIMEOUT)
             .await?
         {
             PeerAnswer::Done => Ok(()),
@@ -385,6 +390,7 @@ impl Operations for Operator {
             }
         }
         matches.extend(self.stranded_matches(after, limit).await);
+        matches.extend(self.parked_matches(after, limit).await);
         matches.sort_by_key(|view| view.id);
         matches.dedup_by_key(|view| view.id);
         matches.truncate(limit as usize);
@@ -400,6 +406,9 @@ impl Operations for Operator {
 
     async fn match_view(&self, target: &str) -> Result<MatchView, Refusal> {
         let mut row = self.row(target).await?;
+        if row.is_parked() {
+            return Ok(self.with_version(view_of_row(row)).await);
+        }
         if row.status.is_live() {
             let request = PeerRequest::View { target: row.id };
             if let Ok(PeerAnswer::View(view)) = self

@@ -12,7 +12,7 @@ export const PAGE_LEN = 50;
 
 const TONES = {
   good: ["ready", "running", "online", "applied", "current", "kept"],
-  warn: ["joining", "draining", "leaving", "suspect", "starting", "moving", "waits", "refused", "muted", "warn", "watched"],
+  warn: ["joining", "draining", "leaving", "suspect", "starting", "moving", "parked", "waits", "refused", "muted", "warn", "watched"],
   bad: ["dead", "failed", "lost", "missing", "offline", "banned", "error", "expired", "returned", "stuck"],
 };
 

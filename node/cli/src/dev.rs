@@ -99,6 +99,8 @@ impl Dev {
                 ("node.name", "dev".into()),
                 ("node.data_dir", directory.path().display().to_string()),
                 ("node.playground", "true".into()),
+                // Its database does not outlast it.
+                ("matches.parked_for", "0s".into()),
                 // Every build is published here, so there must be room for many versions.
                 ("limits.module_versions", "100000".into()),
                 ("listen.client", address(0)),

@@ -150,6 +150,7 @@ async fn run(config: Config, sources: Sources, exit_with_stdin: bool) -> anyhow:
     let is_ready = AtomicBool::new(false);
     let mut orders = Orders::listen(exit_with_stdin)?;
     let graceful_within = config.drain.deadline + STOP_TIMEOUT;
+    let parks = !config.matches.parked_for.is_zero();
     let ready = |addresses: &Addresses| {
         is_ready.store(true, Ordering::Release);
         say(ready_line(addresses));
@@ -166,7 +167,7 @@ async fn run(config: Config, sources: Sources, exit_with_stdin: bool) -> anyhow:
             }
             Order::StopAtOnce | Order::Stop => {
                 node_orders.end.cancel();
-                STOP_AT_ONCE_TIMEOUT
+                if parks && is_ready.load(Ordering::Acquire) { graceful_within } else { STOP_AT_ONCE_TIMEOUT }
             }
         },
     };
@@ -183,7 +184,7 @@ async fn run(config: Config, sources: Sources, exit_with_stdin: bool) -> anyhow:
 
 /// A signal to this process.
 enum Order {
-    /// SIGINT, or the parent process is gone: stop at once.
+    /// SIGINT, or the parent process is gone: park the matches and stop, without a drain.
     StopAtOnce,
     /// SIGTERM: drain, then stop. Another signal stops the node at once.
     Stop,

@@ -13,6 +13,7 @@ mod callbacks;
 mod command;
 mod id_map;
 mod new_match;
+mod parking;
 mod seats;
 mod shard;
 mod slow_places;
@@ -38,7 +39,7 @@ use tokio_util::task::TaskTracker;
 
 pub use self::callbacks::{Callbacks, EffectOf, ImageToSave, Taped};
 use self::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, busy};
-pub use self::command::{Frozen, Seats, Switch, TapeOrder};
+pub use self::command::{Frozen, Seats, SuspendedMatch, SuspendedRoom, Switch, TapeOrder};
 pub use self::new_match::{NewMatch, Origin, Restored};
 pub use self::shard::Listing;
 use rookery_cluster::directory::Tenure;

@@ -10,7 +10,8 @@
 //! `blame` (who pays for a failed call), `mail` (messages of other matches),
 //! `saving` and `resume` (saved states and images), `copy` (what a backup gets, and makes a room of), `repeats` (which effects the store
 //! may forget), `signals` (an operator's, and the last call), `retries` (timers whose call failed), `watch` (the time after an upgrade),
-//! `admission` (who gets a new seat), `starting` (joins that wait for `start`), `coming_back` (players who were here before).
+//! `admission` (who gets a new seat), `starting` (joins that wait for `start`), `coming_back` (players who were here before),
+//! `parking` (a stop of the node).
 
 #![deny(clippy::disallowed_methods)]
 
@@ -29,6 +30,7 @@ mod last_commits;
 mod mail;
 mod missed;
 mod pacing;
+mod parking;
 mod repeats;
 mod resume;
 mod retries;
@@ -63,6 +65,7 @@ pub(crate) use self::last_commits::is_commit;
 pub use self::mail::Absence;
 use self::mail::Mailbox;
 use self::pacing::Pacing;
+pub use self::parking::{NOT_PARKED, PARKED_TOO_LONG};
 use self::repeats::Repeats;
 pub use self::saving::SaveHealth;
 use self::saving::SaveMode;
@@ -171,6 +174,10 @@ pub struct Room {
     resumption: Option<Resumption>,
     /// Seats that no gateway has reclaimed by then are marked away: their gateways are gone, or have forgotten them.
     reclaim_by_ms: Option<u64>,
+    /// No grace period ends before this time.
+    seats_held_until_ms: u64,
+    /// The reason with which the match fails if a stop of its node ends it.
+    stop_reason: &'static str,
     /// Until when seats are reserved for invited players; none before the match runs.
     reserved_until_ms: Option<u64>,
     /// Until when the seats are reserved that the match asked for since.
@@ -239,6 +246,8 @@ impl Room {
             mail: Mailbox::default(),
             resumption: None,
             reclaim_by_ms: None,
+            seats_held_until_ms: 0,
+            stop_reason: "draining",
             reserved_until_ms: None,
             backfilled_until_ms: BTreeMap::new(),
             counts: Counts::default(),

@@ -19,6 +19,7 @@ pub mod modules;
 pub mod moving;
 pub mod overdue_ends;
 pub mod owner;
+pub mod parking;
 mod promotion;
 pub mod recordings;
 pub mod records;

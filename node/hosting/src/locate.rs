@@ -77,7 +77,8 @@ impl Matches {
             Some(row) => row,
             None => self.context.store().read_match(match_id).await,
         };
-        Ok(row?.map_or(Located::Nowhere, |row| Located::Stored(Box::new(row))))
+        let row = row?.inspect(|row| self.hurry_parked(row));
+        Ok(row.map_or(Located::Nowhere, |row| Located::Stored(Box::new(row))))
     }
 
     /// This node, if the match runs here under a later epoch than `stale`.

@@ -226,7 +226,7 @@ impl MailRouter {
                 self.route(to, owner);
                 false
             }
-            Ok(Located::Stored(row)) if row.status == MatchStatus::Running => {
+            Ok(Located::Stored(row)) if row.status == MatchStatus::Running && !row.is_parked() => {
                 self.route(to, Owner::of(&row));
                 false
             }

@@ -4,7 +4,7 @@
 //! `list`, `lost`. When the events of a match are applied is decided in `owner`. Sessions are not known here: they
 //! learn about matches through their links.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
 use crate::logs::Logs;
@@ -71,6 +71,8 @@ pub struct Matches {
     capacity: Capacity,
     pub(super) under_way: UnderWay,
     pub(super) pinned: Pinned,
+    /// Parked matches for which somebody waits.
+    pub(super) awaited_parked: Mutex<BTreeSet<MatchId>>,
     pub(super) shared_pages: SharedPages,
     pub(super) turns: super::promotion::Turns,
     /// Trials and rollbacks that play a copy at the same time.
@@ -103,6 +105,7 @@ impl Matches {
             capacity,
             under_way: UnderWay::default(),
             pinned: Pinned::default(),
+            awaited_parked: Mutex::default(),
             shared_pages: SharedPages::default(),
             turns: super::promotion::Turns::default(),
             trials: tokio::sync::Semaphore::new(std::thread::available_parallelism().map_or(1, |count| count.get())),

@@ -55,7 +55,7 @@ const HANDED_ON_AT_ONCE: usize = 8;
 #[derive(Debug)]
 pub(crate) struct Turns {
     /// One for each processor. More replays would starve the tasks that renew the lease and answer probes.
-    replay: Semaphore,
+    pub(super) replay: Semaphore,
     confirm: Semaphore,
     hand_on: Semaphore,
 }
@@ -297,7 +297,7 @@ impl Matches {
     }
 
     /// A saved match continues from its last save, as a new incarnation. Any other is lost.
-    async fn give_up_copy(self: &Arc<Self>, row: &MatchRow) {
+    pub(super) async fn give_up_copy(self: &Arc<Self>, row: &MatchRow) {
         let (store, id, epoch) = (self.context.store(), row.id, row.configuration.epoch);
         let written = if row.is_saved() {
             // This node finds the row among those that it has to start.

@@ -110,6 +110,10 @@ impl Matches {
                 }
                 self.start(row, None).await.map(|()| true)
             }
+            MatchStatus::Running if row.is_parked() => {
+                self.hurry_parked(&row);
+                Ok(false)
+            }
             MatchStatus::Running if row.is_replicated() => self.await_first_backup(match_id).await.map(|()| true),
             MatchStatus::Running => Ok(true),
             MatchStatus::Starting | MatchStatus::Ended | MatchStatus::Failed | MatchStatus::Lost => Ok(false),

@@ -29,7 +29,7 @@
 //! length of one lease, so that living nodes renew theirs first.
 
 mod last_ends;
-mod last_saves;
+pub(crate) mod last_saves;
 mod pause;
 mod renewal;
 
@@ -193,6 +193,11 @@ async fn restore(matches: &Arc<Matches>, taken: Vec<MatchRow>) {
 /// them over at once.
 #[boxed]
 pub async fn hand_back(matches: &Arc<Matches>) -> Result<(), StoreError> {
+    hand_back_around(matches, async {}).await
+}
+
+/// Does what [`hand_back`] does, and awaits `last` when no further match can arrive.
+pub(crate) async fn hand_back_around(matches: &Arc<Matches>, last: impl Future<Output = ()>) -> Result<(), StoreError> {
     last_ends::wait(matches, LAST_SAVES_WITHIN).await;
     matches.fence.seal();
     let soon = Instant::now() + LAST_SAVES_WITHIN;
@@ -212,6 +217,7 @@ pub async fn hand_back(matches: &Arc<Matches>) -> Result<(), StoreError> {
         // itself.
         return Ok(());
     }
+    last.await;
     if missing == 0 {
         last_saves::add_images(matches, until).await;
     }

@@ -49,6 +49,7 @@ use rookery_config::Config;
 use rookery_config::signature::Keys;
 use rookery_gateway::outbox::Close;
 use rookery_hosting::modules::{Modules, Rules};
+use rookery_hosting::parking;
 use rookery_hosting::takeover::{self, Lapse};
 
 use rookery_releases::Releases;
@@ -135,7 +136,7 @@ impl Listeners {
 pub struct Orders {
     /// Leave the cluster within `drain.deadline`, then stop.
     pub drain: CancellationToken,
-    /// Stop at once.
+    /// Park the matches and stop, without moving any or waiting for players to leave.
     pub end: CancellationToken,
     /// Reload what can change while the node runs: certificate files. Each change of the number is one order.
     pub reload: watch::Sender<u64>,
@@ -402,6 +403,7 @@ impl Node {
         ));
         context.spawn(Arc::clone(matches).audit(move || drop(went_back.try_send(DatabaseWentBack.into()))));
         context.spawn(takeover::adopt(Arc::clone(matches)));
+        context.spawn(parking::resume_parked(Arc::clone(matches)));
         context.spawn(rookery_admin::history::keep(Arc::clone(context), Arc::clone(matches)));
         context.spawn(rookery_hosting::modules::task::run(matches.modules().clone()));
         context.spawn(matches.modules().clone().confirm_heads());
@@ -487,7 +489,7 @@ impl Node {
         }
     }
 
-    /// Stops the node: notifies players, hands its matches back for others to take over, leaves the cluster, and ends all tasks.
+    /// Stops the node: notifies players, parks its matches or hands them back, leaves the cluster, and ends all tasks.
     async fn stop(mut self, is_store_current: bool) {
         let Parts {
             context,
@@ -498,32 +500,32 @@ impl Node {
             hub,
             ..
         } = self.parts;
+        let reason = if member.draining().is_ordered() {
+            "draining"
+        } else {
+            "shutdown"
+        };
+        let stop = match is_store_current {
+            true => Some(parking::Stop::begin(Arc::clone(&matches)).await),
+            false => None,
+        };
         let mut nodes = member.other_urls();
         for session in hub.sessions().all() {
-            let reason = if member.draining().is_ordered() {
-                "draining"
-            } else {
-                "shutdown"
-            };
             session.send_on(reason, 0, next_order(&mut nodes));
             session.outbox().close(Close::GOING_AWAY);
         }
-        // Saved matches continue on other nodes; the rest end with this one. Their order does not matter.
-        let handed_back = async {
-            // Both write to the store. Resigning runs beside the hand-back, so that it takes no time from saving the last states.
-            let (handed_back, ()) = tokio::join!(takeover::hand_back(&matches), leader.resign());
-            if let Err(error) = handed_back {
+        if let Some(stop) = stop {
+            // No timeout is needed: this stops by itself at the drain's deadline, plus the store's timeout for one statement. Resigning
+            // runs beside it, so that it takes none of that time.
+            if let (Err(error), ()) = tokio::join!(stop.finish(), leader.resign()) {
                 let error = &error as &dyn std::error::Error;
                 tracing::warn!(
                     error,
                     "the matches of this node could not be handed back: they wait for its lease to end"
                 );
             }
-        };
-        // No timeout is needed here: the hand-back stops by itself at the drain's deadline, plus the store's timeout for one statement.
-        match is_store_current {
-            true => handed_back.await,
-            false => matches.seal(),
+        } else {
+            matches.seal();
         }
         let stopped = async {
             tokio::time::sleep(Duration::from_millis(100)).await;

@@ -98,6 +98,8 @@ pub(super) fn environment(ports: &[Ports], index: u16, secret: &str, directory: 
         ("ROOKERY_CLUSTER__PROFILE", "lan".into()),
         // The demo and the playground show players on the nodes that they chose.
         ("ROOKERY_CLUSTER__DIRECT", "false".into()),
+        // The next run begins with fresh matches.
+        ("ROOKERY_MATCHES__PARKED_FOR", "0s".into()),
         ("ROOKERY_LISTEN__CLIENT", address(own.client)),
         // Any free port: the offer names it.
         ("ROOKERY_LISTEN__DATAGRAMS", address(0)),

@@ -13,6 +13,7 @@ use rookery_executor::executor::Listing;
 use rookery_gateway::outbox::Close;
 use rookery_gossip::MemberState;
 use rookery_hosting::matches::Matches;
+use rookery_hosting::parking::Stop;
 
 use rookery_protocol::peer::MoveCause;
 use rookery_protocol::{MatchId, SessionId};
@@ -40,10 +41,26 @@ pub async fn run(context: Arc<NodeContext>, member: Arc<LocalMember>, hub: Arc<H
     let Some(within) = member.draining().ordered().await else {
         return;
     };
+    tokio::select! {
+        biased;
+        // The node stops without a drain, or in the middle of one.
+        () = member.draining().done() => {}
+        () = drain(&context, &member, &hub, within) => {}
+    }
+}
+
+async fn drain(context: &NodeContext, member: &LocalMember, hub: &Hub, within: Duration) {
     tracing::info!(within_ms = within.as_millis() as u64, "draining");
     // From here on no match is placed on this node, and cluster-wide duties pass to other nodes, as only ready nodes have them.
     context.cluster().set_state(MemberState::Draining);
     let mut drain = Drain::new(context.now_ms() + within.as_millis() as u64);
+    if !member.other_urls().is_empty() {
+        tokio::time::sleep(Stop::TOGETHER_WITHIN.min(within / 10)).await;
+    }
+    let parks = Stop::parks(hub.matches());
+    if parks {
+        drain.park(within.as_millis() as u64);
+    }
     let mut effects = Vec::new();
     let mut moving = JoinSet::new();
     loop {
@@ -55,7 +72,7 @@ pub async fn run(context: Arc<NodeContext>, member: Arc<LocalMember>, hub: Arc<H
             .map(|session| (session.id(), session))
             .collect();
         let mut nodes = member.other_urls();
-        let (matches, movable) = matches_here(hub.matches().executor(), !nodes.is_empty());
+        let (matches, movable) = matches_here(hub.matches().executor(), !nodes.is_empty(), parks);
         let mut facts = Facts {
             sessions: sessions.keys().copied().collect(),
             matches,
@@ -67,6 +84,9 @@ pub async fn run(context: Arc<NodeContext>, member: Arc<LocalMember>, hub: Arc<H
         facts.sessions.sort_unstable();
         if let for_ms @ 1.. = hub.matches().executor().last_views_awaited_for_ms() {
             drain.serve_views_until(context.now_ms() + for_ms);
+        }
+        if parks && !doubts_a_member(context) {
+            drain.trust_view();
         }
         drain.step(context.now_ms(), &facts, &mut effects);
         for effect in effects.drain(..) {
@@ -94,6 +114,8 @@ pub async fn run(context: Arc<NodeContext>, member: Arc<LocalMember>, hub: Arc<H
                         matches = hub.matches().executor().owned(),
                         "drained: the node stops"
                     );
+                    // A move that is cut short would leave its match frozen.
+                    moving.detach_all();
                     member.draining().finish();
                     return;
                 }
@@ -123,9 +145,19 @@ async fn move_away(matches: Arc<Matches>, match_id: MatchId) {
     }
 }
 
+/// Whether a node that has not left is not heard.
+fn doubts_a_member(context: &NodeContext) -> bool {
+    let members = context.cluster().members().borrow().clone();
+    members
+        .iter()
+        .any(|member| matches!(member.state, MemberState::Suspect | MemberState::Dead))
+}
+
 /// The matches that would end with this node, and those that can be moved.
-fn matches_here(executor: &Executor, has_others: bool) -> (Vec<MatchId>, Vec<MatchId>) {
-    let survives = |listing: &Listing| listing.is_saved || has_others && listing.backup.is_some();
+fn matches_here(executor: &Executor, has_others: bool, parks: bool) -> (Vec<MatchId>, Vec<MatchId>) {
+    let survives = |listing: &Listing| {
+        listing.is_saved || parks && listing.is_capturable || has_others && listing.backup.is_some()
+    };
     (
         executor.ids(None, usize::MAX, |listing| !survives(listing)),
         executor.ids(None, usize::MAX, |listing| listing.is_saved || listing.is_capturable),

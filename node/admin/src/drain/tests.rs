@@ -176,6 +176,39 @@ fn a_node_that_loses_sight_of_the_others_for_a_moment_ends_nothing() {
     assert_eq!(step(&mut drain, 4_300, &facts).len(), 2, "it is alone");
 }
 
+#[test]
+fn a_node_that_parks_stops_untold_as_soon_as_the_others_are_known_to_stop() {
+    let mut drain = Drain::new(25_000);
+    drain.park(25_000);
+    let mut facts = Facts {
+        matches: vec![match_id(1)],
+        has_others: true,
+        ..Facts::default()
+    };
+    drain.trust_view();
+    assert_eq!(step(&mut drain, 100, &facts), []);
+    facts.has_others = false;
+    assert_eq!(step(&mut drain, 200, &facts), []);
+    facts.sessions.push(session(1));
+    drain.trust_view();
+    assert_eq!(step(&mut drain, 300, &facts), [Effect::Stop]);
+}
+
+#[test]
+fn a_node_that_parks_ends_no_match_and_keeps_time_for_parking() {
+    for (deadline_ms, stop_ms) in [(0, 0), (1_000, 500), (5_000, 3_000), (24_000, 16_000), (60_000, 50_000)] {
+        let mut drain = Drain::new(deadline_ms);
+        drain.park(deadline_ms);
+        let facts = Facts {
+            matches: vec![match_id(1)],
+            has_others: true,
+            ..Facts::default()
+        };
+        assert!((0..stop_ms).all(|now_ms| step(&mut drain, now_ms, &facts).is_empty()));
+        assert_eq!(step(&mut drain, stop_ms, &facts), [Effect::Stop]);
+    }
+}
+
 proptest! {
     /// Sessions come late or never leave, matches end by themselves or not, and the clock jumps.
     #[test]

@@ -50,6 +50,7 @@ pub(super) fn saved_view(saved: Saved) -> SavedView {
 
 /// A match whose owner could not be asked, as its row describes it.
 pub(super) fn view_of_row(row: MatchRow) -> MatchView {
+    let status = if row.is_parked() { "parked" } else { row.status.as_str() };
     MatchView {
         id: row.id,
         module: row.module,
@@ -58,7 +59,7 @@ pub(super) fn view_of_row(row: MatchRow) -> MatchView {
         owner: row.configuration.owner.name.to_string(),
         backup: row.configuration.backup.map(|backup| backup.name.to_string()),
         epoch: row.configuration.epoch,
-        status: row.status.as_str().into(),
+        status: status.into(),
         players: 0,
         durability: row.durability.as_str().into(),
         unsaved: None,

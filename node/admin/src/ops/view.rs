@@ -257,7 +257,7 @@ pub struct MatchView {
     pub owner: String,
     pub backup: Option<String>,
     pub epoch: u64,
-    /// `starting`, `running`, `ended`, `failed` or `lost`.
+    /// `starting`, `running`, `parked`, `ended`, `failed` or `lost`.
     pub status: String,
     /// The number of seated players.
     pub players: u32,

@@ -7,7 +7,7 @@ use rookery_protocol::client::LastCommits;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::backfill::{Reservation, Vacancy};
 use rookery_protocol::peer::insight::HeldState;
-use rookery_protocol::peer::{MailMessage, MatchView, MoveCause, Receipt, Standing, Up};
+use rookery_protocol::peer::{MailMessage, MatchView, MoveCause, Receipt, Standing, Up, UpBody};
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
 use tokio::sync::{mpsc, oneshot};
 
@@ -15,7 +15,7 @@ use super::new_match::NewMatch;
 use super::worker::owned::Parcel;
 use crate::primary::OwnerInput;
 use crate::rollback::{Rollback, RollbackPlan};
-use crate::room::{Absence, HandedRoom};
+use crate::room::{Absence, CapturedRoom, HandedRoom};
 use crate::trial::Portable;
 use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::event::{EndReason, Entry};
@@ -83,6 +83,10 @@ pub(super) enum EachMatch {
     /// Save the match if it changed since its last save, and say so: once for each match, so the queue is bounded by their number.
     Save {
         begun: mpsc::UnboundedSender<()>,
+    },
+    /// The node stops: suspend the match, and name it with the number of its people if it is to be parked.
+    Suspend {
+        found: mpsc::UnboundedSender<(MatchId, u32)>,
     },
     /// The database may have lost the match's last save.
     DoubtSaves,
@@ -226,6 +230,7 @@ pub(super) enum ControlCommand {
     Freeze {
         reply: oneshot::Sender<Option<Frozen>>,
     },
+    Parking(ParkingCommand),
     /// The match stays on this node, under this epoch. The queued commands are applied.
     Thaw {
         epoch: u64,
@@ -289,6 +294,36 @@ pub(super) enum ControlCommand {
     Drop {
         epoch: u64,
     },
+}
+
+/// A step in parking a match, or in resuming it.
+pub(super) enum ParkingCommand {
+    /// Answer with a suspended match, or with none if nothing can be kept of it. There is no answer while it cannot be taken.
+    Take {
+        reply: oneshot::Sender<Option<Box<SuspendedMatch>>>,
+    },
+    /// End the match, although it may be suspended.
+    End { reason: &'static str },
+    /// Release a match that was parked. One that has expired gets only these inputs and its last call.
+    Release { inputs: Vec<UpBody>, is_expired: bool },
+}
+
+/// A match that was taken from its thread to be parked.
+#[derive(Debug)]
+pub struct SuspendedMatch {
+    pub epoch: u64,
+    pub backup: Option<NodeLife>,
+    pub room: SuspendedRoom,
+    /// The inputs that have arrived, and are not applied yet.
+    pub inputs: Vec<UpBody>,
+}
+
+/// The state of a [`SuspendedMatch`].
+#[derive(Debug)]
+pub enum SuspendedRoom {
+    Captured(Box<CapturedRoom>),
+    /// What `save` has returned under this version of a module that cannot be captured.
+    Saved(Arc<str>, HandedRoom),
 }
 
 /// How a match gets another version of its module.

@@ -152,6 +152,8 @@ pub(super) struct Threads {
     pub(super) last_views: Mutex<LastViews>,
     /// Locked only when a seat is taken or freed, and when a player looks for theirs.
     pub(super) seats: Mutex<SeatIndex>,
+    /// The node stops, so a match is suspended as soon as it is released.
+    pub(super) is_suspended: AtomicBool,
     /// Locked only when a call took long, and when a match is created.
     throttle: Mutex<Throttle>,
 }
@@ -166,6 +168,7 @@ impl Threads {
             slow_places: Mutex::new(slow_places),
             last_views: Mutex::default(),
             seats: Mutex::default(),
+            is_suspended: AtomicBool::new(false),
             throttle: Mutex::default(),
         }
     }

@@ -10,6 +10,7 @@ mod commands;
 mod giving_way;
 mod groups;
 pub(super) mod owned;
+mod parking;
 mod pausing;
 mod replica_state;
 mod replicating;
@@ -353,7 +354,9 @@ impl Worker {
     fn step_room<T>(&mut self, slot: usize, step: impl FnOnce(&mut Room, u64, &mut Vec<RoomEffect>) -> T) -> Option<T> {
         let began = self.clock;
         let mut owned = self.rooms.get_mut(slot)?.take()?;
-        let now_ms = owned.match_ms(began.as_micros() as u64);
+        let now_ms = owned
+            .suspended_at_ms()
+            .unwrap_or_else(|| owned.match_ms(began.as_micros() as u64));
         let mut effects = std::mem::take(&mut self.effects);
         let result = self.giving_way(slot, &mut owned, |room| step(room, now_ms, &mut effects));
         let owned = self.rooms[slot].insert(owned);

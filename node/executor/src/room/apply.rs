@@ -146,7 +146,7 @@ impl Room {
                 Some(MatchEnd::Ended { outcome: Bytes::new() })
             }
             (None, Some(Ending::Stopped(EndReason::Draining))) => Some(MatchEnd::Failed {
-                reason: "draining".into(),
+                reason: self.stop_reason.into(),
             }),
             (None, None) => None,
         };
@@ -282,7 +282,12 @@ impl Room {
         match self.phase {
             Phase::Over { since_ms } if !self.is_end_reported => {
                 let has_mail = self.game.part().outbox().values().any(Effect::is_mail);
-                Some(if has_mail { since_ms + MAIL_BEFORE_END_MS } else { 0 })
+                // The target of a match that was not parked is likely to be parked, and the node cannot wait.
+                Some(if has_mail && self.stop_reason != super::NOT_PARKED {
+                    since_ms + MAIL_BEFORE_END_MS
+                } else {
+                    0
+                })
             }
             Phase::Starting | Phase::Running | Phase::Over { .. } => None,
         }

@@ -453,7 +453,10 @@ impl Room {
         {
             return;
         }
-        if self.grace_ms == 0 {
+        if self.grace_ms == 0 && now_ms < self.seats_held_until_ms {
+            // Such a module expects no seat to be away.
+            self.reclaim_by_ms = Some(self.seats_held_until_ms);
+        } else if self.grace_ms == 0 {
             self.apply(
                 now_ms,
                 Event::Leave {

@@ -84,6 +84,62 @@ impl Room {
             && self.pace(arrived_ms, input, out).is_none()
     }
 
+    /// The paced inputs that wait, as their gateways sent them.
+    pub(crate) fn waiting_inputs(&self) -> impl Iterator<Item = UpBody> {
+        self.pacing.iter().flat_map(|pacing| pacing.waiting()).map(|input| {
+            let (
+                &Input {
+                    seat,
+                    attachment,
+                    n,
+                    id,
+                    seen_ms,
+                    ..
+                },
+                data,
+            ) = (input, input.data.clone());
+            match input.is_in_frame {
+                true => UpBody::FrameInput {
+                    seat,
+                    attachment,
+                    n,
+                    seen_ms,
+                    data,
+                },
+                false => UpBody::Input {
+                    seat,
+                    attachment,
+                    n,
+                    id,
+                    data,
+                },
+            }
+        })
+    }
+
+    /// Takes an input that was parked with the match, if it is its seat's next one. Its gateway may be gone.
+    pub(super) fn parked_input(&mut self, now_ms: u64, body: &UpBody, out: &mut Vec<RoomEffect>) {
+        let Some(
+            input @ Input {
+                seat, attachment, n, ..
+            },
+        ) = input_of(body)
+        else {
+            return;
+        };
+        let applied = self.game.part().seat(seat).map_or(0, |seated| seated.last_n);
+        let waiting = self.pacing.as_ref().map_or(0, |pacing| pacing.last_n(seat, attachment));
+        if self.phase == Phase::Running
+            && self.holds_seat(seat, attachment)
+            && (n == 0 || n == applied.max(waiting) + 1)
+            && let Some(input) = self.pace(now_ms, input, out)
+        {
+            let index = self.streams.iter().position(|stream| stream.has(seat));
+            self.apply_input(now_ms, index, input, out);
+            self.run_follow_ups(now_ms, out);
+        }
+    }
+
     /// Returns the input if it is to be applied now.
     fn pace(&mut self, now_ms: u64, input: Input, out: &mut Vec<RoomEffect>) -> Option<Input> {
         let Some(pacing) = &mut self.pacing else {

@@ -237,6 +237,12 @@ impl Pacing {
         self.seats.remove(&seat);
     }
 
+    /// All inputs that wait, each seat's in their order.
+    pub(super) fn waiting(&self) -> impl Iterator<Item = &Input> {
+        let waiting = self.seats.values().flat_map(|buffer| &buffer.waiting);
+        waiting.map(|waiting| &waiting.input)
+    }
+
     /// The seats of which inputs wait.
     pub(super) fn waiting_seats(&self) -> impl Iterator<Item = Seat> + '_ {
         let waiting = self.seats.iter().filter(|(_, buffer)| !buffer.waiting.is_empty());

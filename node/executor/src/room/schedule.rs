@@ -52,6 +52,7 @@ impl Room {
             Phase::Running => {
                 let part = self.game.part();
                 let grace = part.first_away_since_ms().map(|since_ms| since_ms + self.grace_ms);
+                let grace = grace.map(|until_ms| until_ms.max(self.seats_held_until_ms));
                 let empty = self
                     .empty_after_ms
                     .and_then(|after_ms| self.empty_since_ms.map(|since_ms| since_ms + after_ms));
@@ -94,7 +95,9 @@ impl Room {
         if self.phase != Phase::Running || !self.drain_follow_ups(now_ms, &has_time, out) {
             return;
         }
-        while let Some(seat) = self.game.part().first_away_seat(now_ms.saturating_sub(self.grace_ms)) {
+        while now_ms >= self.seats_held_until_ms
+            && let Some(seat) = self.game.part().first_away_seat(now_ms.saturating_sub(self.grace_ms))
+        {
             if self.phase != Phase::Running {
                 return;
             }

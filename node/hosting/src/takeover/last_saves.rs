@@ -21,7 +21,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// The result of the last saves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct LastSaves {
+pub(crate) struct LastSaves {
     /// Matches that had changed since their last save.
     pub(super) changed: usize,
     /// How many of those are not in the store.
@@ -29,7 +29,7 @@ pub(super) struct LastSaves {
 }
 
 /// Saves the matches that run here, and then those that were arriving: once a row names this node, no other can save the match.
-pub(super) async fn write(matches: &Matches, until: Instant) -> LastSaves {
+pub(crate) async fn write(matches: &Matches, until: Instant) -> LastSaves {
     // In the order in which a match passes through them.
     let arriving = || matches.replicator.check_claims() + matches.under_way.count();
     let has_arrivals = arriving() > 0;

@@ -115,7 +115,9 @@ impl Worker {
             EachMatch::Node(event) => self.deliver(slot, RoomCommand::Node(event.clone())),
             EachMatch::ContentChanged { collection, key } => {
                 // This is only a hint: a frozen match may miss it.
-                let has_read = |owned: &Owned| owned.frozen.is_none() && owned.room.has_read(collection);
+                let has_read = |owned: &Owned| {
+                    owned.frozen.is_none() && owned.suspended_ms.is_none() && owned.room.has_read(collection)
+                };
                 if self.rooms[slot].as_deref().is_some_and(has_read) {
                     self.finish_and_step(slot, |room, now_ms, out| {
                         room.content_changed(now_ms, collection, key, out);
@@ -132,6 +134,11 @@ impl Worker {
                 if self.save_last(slot) {
                     // Nobody may be waiting any more.
                     let _ = begun.send(());
+                }
+            }
+            EachMatch::Suspend { found } => {
+                if let Some(to_park) = self.suspend(slot) {
+                    let _ = found.send(to_park);
                 }
             }
             EachMatch::DoubtSaves => _ = self.step_room(slot, |room, _, _| room.doubt_saves()),
@@ -213,8 +220,9 @@ impl Worker {
             return;
         };
         // The end of a match that its next owner is taking over would be confirmed, and then be lost.
-        let is_end =
-            matches!(command, RoomCommand::End { .. }) && owned.primary().and_then(Primary::yielded_ms).is_none();
+        let is_end = matches!(command, RoomCommand::End { .. })
+            && owned.suspended_ms.is_none()
+            && owned.primary().and_then(Primary::yielded_ms).is_none();
         let has_to_wait = owned.has_to_wait(self.clock);
         let queue = match &mut owned.frozen {
             Some(frozen) => Some(frozen),
@@ -361,6 +369,11 @@ impl Worker {
             }
             ControlCommand::Freeze { reply } => {
                 let _ = reply.send(slot.and_then(|slot| self.freeze(slot)));
+            }
+            ControlCommand::Parking(command) => {
+                if let Some(slot) = slot {
+                    self.parking(slot, command);
+                }
             }
             ControlCommand::Thaw { epoch } => {
                 if let Some(slot) = slot {
@@ -582,6 +595,9 @@ impl Worker {
         self.keep_replicating(slot);
         self.finish_and_step(slot, |room, now_ms, out| room.release(now_ms, out));
         self.begin_replicating(slot);
+        if self.threads.is_suspended.load(Ordering::Acquire) {
+            self.suspend(slot);
+        }
     }
 
     /// Starts a save of a match if it has changed. Returns whether it has.

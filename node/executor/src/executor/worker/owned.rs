@@ -42,6 +42,8 @@ pub(super) struct Owned {
     pub(super) frozen: Option<VecDeque<RoomCommand>>,
     /// Commands that came while the room was busy or throttled; empty while the match is frozen.
     pub(super) deferred: VecDeque<RoomCommand>,
+    /// The match's time at which it was suspended.
+    pub(super) suspended_ms: Option<u64>,
     /// Why the match is paused; set once its players were told.
     pub(super) paused_for: Option<&'static str>,
     /// The wake-up in `Wakes` that is valid; others are stale.
@@ -80,6 +82,7 @@ impl Owned {
             room,
             frozen: None,
             deferred: VecDeque::new(),
+            suspended_ms: None,
             paused_for: None,
             wake_us: None,
             dirty: false,
@@ -135,9 +138,14 @@ impl Owned {
         self.primary()?.machine().configuration().backup.as_ref()
     }
 
+    /// The time at which the match stands still because its node stops. One that is over goes on to write its end.
+    pub(super) fn suspended_at_ms(&self) -> Option<u64> {
+        self.suspended_ms.filter(|_| self.room.match_end().is_none())
+    }
+
     /// Whether the match is as far ahead of its backup as it may be, or stands still for its next owner.
     pub(super) fn is_blocked(&self) -> bool {
-        self.primary().is_some_and(|primary| primary.is_blocked(&self.room))
+        self.suspended_at_ms().is_some() || self.primary().is_some_and(|primary| primary.is_blocked(&self.room))
     }
 
     /// Whether commands for the room must be deferred: it is busy with the results of its last event, rests, leaves this thread, or is

@@ -83,7 +83,7 @@ impl Worker {
 
     pub(super) fn begin_move(&mut self, slot: usize, to: NodeLife, cause: MoveCause, reply: oneshot::Sender<Duration>) {
         let Some(owned) = &mut self.rooms[slot] else { return };
-        let is_moving = owned.primary().is_some_and(Primary::is_moving);
+        let is_moving = owned.suspended_ms.is_some() || owned.primary().is_some_and(Primary::is_moving);
         if is_moving || !owned.room.is_open() || owned.room.match_end().is_some() || owned.is_paused(|| self.lease) {
             return;
         }
@@ -96,10 +96,13 @@ impl Worker {
         self.touch(slot);
     }
 
-    /// Whether the match is getting another owner or backup.
+    /// Whether the match is getting another owner or backup, or is being parked.
     pub(super) fn is_changing(&self, slot: usize) -> bool {
-        let primary = self.rooms[slot].as_ref().and_then(|owned| owned.primary());
-        primary.is_some_and(|primary| primary.is_moving() || primary.machine().is_swapping())
+        let Some(owned) = &self.rooms[slot] else { return false };
+        owned.suspended_ms.is_some()
+            || owned
+                .primary()
+                .is_some_and(|primary| primary.is_moving() || primary.machine().is_swapping())
     }
 
     /// Keeps an upgrade or a freeze until the swap under way is answered. Returns every other command.

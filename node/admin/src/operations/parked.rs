@@ -1,0 +1,69 @@
+//! What operators see of parked matches, and what becomes of their orders to one.
+
+use std::time::{Duration, Instant};
+
+use rookery_hosting::modules::unavailable;
+use rookery_protocol::MatchId;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::PeerRequest;
+use rookery_store::{FinalStatus, MatchRow};
+
+use super::views::view_of_row;
+use super::{Operator, VIEW_TIMEOUT};
+use crate::ops::view::MatchView;
+
+/// How long an order waits for its match to be resumed.
+const RESUMED_WITHIN: Duration = Duration::from_secs(5);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+impl Operator {
+    /// Up to `limit` parked matches after this id; none if the store does not say in time.
+    pub(super) async fn parked_matches(&self, mut after: Option<MatchId>, limit: u32) -> Vec<MatchView> {
+        let (store, mut views) = (self.parts.context.store(), Vec::new());
+        let reading = async {
+            while views.len() < limit as usize && self.parts.member.impairment().is_none() {
+                let entries = store.list_parked(after, limit).await.ok()?;
+                after = Some(entries.last()?.id);
+                let ids = Vec::from_iter(entries.iter().map(|entry| entry.id));
+                let mut rows = store.read_matches(&ids).await.ok()?;
+                for entry in entries {
+                    // One that was resumed just now may be in no node's answer.
+                    let row = rows.remove(&entry.id).filter(|row| row.status.is_live());
+                    views.extend(row.map(|row| MatchView {
+                        players: entry.players as u32,
+                        ..view_of_row(row)
+                    }));
+                }
+            }
+            Some(())
+        };
+        let _ = tokio::time::timeout(VIEW_TIMEOUT, reading).await;
+        views
+    }
+
+    /// A match's row. A parked match is resumed first, if a node can.
+    pub(super) async fn resumed_row(&self, target: &str) -> Result<MatchRow, Refusal> {
+        let (mut row, began) = (self.row(target).await?, Instant::now());
+        while row.is_parked() && began.elapsed() < RESUMED_WITHIN {
+            self.parts.matches.hurry_parked(&row);
+            row = self.row(&row.id.to_string()).await?;
+            // After the read: the row names the next owner a moment before the match runs there.
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+        Ok(row)
+    }
+
+    /// A match that stays parked can only be ended.
+    pub(super) async fn order_parked(&self, row: &MatchRow, order: &PeerRequest) -> Result<(), Refusal> {
+        if let PeerRequest::End { .. } = order {
+            let ended = self.parts.matches.end_parked(row, FinalStatus::Ended, None).await;
+            if ended.map_err(|error| unavailable(&error))? {
+                return Ok(());
+            }
+        }
+        Err(Refusal::new(
+            ErrorCode::Unavailable,
+            "the match is parked; try again when a node has resumed it",
+        ))
+    }
+}

@@ -1,0 +1,46 @@
+//! The requests by which a node parks the matches of its threads, and resumes parked ones.
+
+use std::sync::atomic::Ordering;
+
+use rookery_protocol::MatchId;
+use rookery_protocol::peer::UpBody;
+use tokio::sync::mpsc;
+
+use super::Executor;
+use super::command::{ControlCommand, EachMatch, ParkingCommand, SuspendedMatch};
+
+impl Executor {
+    /// Suspends all matches for good, also those that arrive later. Returns the ones to be parked, each with the number of its people.
+    pub async fn suspend_all(&self) -> Vec<(MatchId, u32)> {
+        self.threads.is_suspended.store(true, Ordering::Release);
+        let (found, mut named) = mpsc::unbounded_channel();
+        self.send_all(EachMatch::Suspend { found });
+        let mut all = Vec::new();
+        while let Some(one) = named.recv().await {
+            all.push(one);
+        }
+        all
+    }
+
+    /// The state of a suspended match, if anything can be kept of it; none if it cannot be taken now.
+    pub async fn take_suspended(&self, match_id: MatchId) -> Option<Option<Box<SuspendedMatch>>> {
+        self.ask(match_id, |reply| {
+            ControlCommand::Parking(ParkingCommand::Take { reply })
+        })
+        .await
+    }
+
+    /// Fails a match with this reason because its node stops, and returns after its last call.
+    pub async fn end_by_stop(&self, match_id: MatchId, reason: &'static str) {
+        self.control(match_id, ControlCommand::Parking(ParkingCommand::End { reason }));
+        self.listed(match_id).await;
+    }
+
+    /// Releases a match that was parked with these inputs. One that has expired ends before its next timer or tick.
+    pub fn release_parked(&self, match_id: MatchId, inputs: Vec<UpBody>, is_expired: bool) {
+        self.control(
+            match_id,
+            ControlCommand::Parking(ParkingCommand::Release { inputs, is_expired }),
+        );
+    }
+}

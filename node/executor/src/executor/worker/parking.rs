@@ -1,0 +1,83 @@
+//! The thread's part in parking. A suspended match takes no input, answer or mail, and its clock stands still. What its earlier events have
+//! caused still leaves, and its replication goes on.
+//!
+//! Invariant: whenever its image is taken, that has everything which anybody hears of the match from this node.
+
+use std::sync::Arc;
+
+use rookery_protocol::MatchId;
+use rookery_protocol::peer::UpBody;
+
+use super::Worker;
+use crate::executor::command::{ParkingCommand, RoomCommand, SuspendedMatch, SuspendedRoom};
+use crate::primary::Primary;
+use crate::room::PARKED_TOO_LONG;
+
+/// What players are told that the match waits for.
+const WAITS_FOR: &str = "parked";
+
+impl Worker {
+    /// Returns the match and the number of its people, if it is to be parked. One that is over is, while its end waits for its last mail.
+    pub(super) fn suspend(&mut self, slot: usize) -> Option<(MatchId, u32)> {
+        let owned = self.rooms[slot].as_ref().filter(|owned| owned.room.is_open())?;
+        if owned.suspended_ms.is_none() && owned.room.match_end().is_none() {
+            let now_ms = self.finish_and_step(slot, |_, now_ms, _| now_ms);
+            let owned = self.rooms[slot].as_mut()?;
+            (owned.suspended_ms, owned.paused_for) = (now_ms, Some(WAITS_FOR));
+            self.send_pause_state(slot, Some(WAITS_FOR));
+        }
+        let room = &self.rooms[slot].as_ref()?.room;
+        (!room.is_end_reported()).then(|| (room.id(), room.game().part().human_count() as u32))
+    }
+
+    pub(super) fn parking(&mut self, slot: usize, command: ParkingCommand) {
+        // The task that has frozen a match is changing its row.
+        let Some(owned) = self.rooms[slot].as_ref().filter(|owned| owned.frozen.is_none()) else {
+            return;
+        };
+        match command {
+            ParkingCommand::Take { .. } if owned.room.is_end_reported() || !owned.room.is_open() => {}
+            ParkingCommand::Take { reply } => drop(reply.send(self.take_suspended(slot))),
+            // Its next owner may be running it already.
+            ParkingCommand::End { .. } if owned.primary().and_then(Primary::yielded_ms).is_some() => {}
+            ParkingCommand::End { reason } => {
+                self.step_room(slot, |room, now_ms, out| room.end_by_stop(now_ms, reason, out));
+            }
+            ParkingCommand::Release { inputs, is_expired } => {
+                self.finish_and_step(slot, |room, now_ms, out| {
+                    room.unpark(now_ms, &inputs, out);
+                    if is_expired {
+                        room.end_by_stop(now_ms, PARKED_TOO_LONG, out);
+                    }
+                });
+                self.begin_replicating(slot);
+            }
+        }
+    }
+
+    fn take_suspended(&mut self, slot: usize) -> Option<Box<SuspendedMatch>> {
+        let room = self.finish_and_step(slot, |room, now_ms, out| {
+            if let Some(captured) = room.capture_room(now_ms) {
+                return Some(SuspendedRoom::Captured(Box::new(captured)));
+            }
+            // A state would not hold the rest of `start`.
+            let handed = room
+                .hand_over(now_ms, out)
+                .filter(|handed| !handed.state.is_empty() && !room.is_starting())?;
+            Some(SuspendedRoom::Saved(Arc::clone(&room.config().version), handed))
+        })??;
+        let owned = self.rooms[slot].as_ref()?;
+        let deferred = owned.deferred.iter().filter_map(|command| match command {
+            RoomCommand::Up { up, .. } if matches!(up.body, UpBody::Input { .. } | UpBody::FrameInput { .. }) => {
+                Some(up.body.clone())
+            }
+            _ => None,
+        });
+        Some(Box::new(SuspendedMatch {
+            epoch: owned.room.epoch(),
+            backup: owned.backup().cloned(),
+            room,
+            inputs: owned.room.waiting_inputs().chain(deferred).collect(),
+        }))
+    }
+}

@@ -1,0 +1,343 @@
+//! Resumes parked matches: the driver of `queue`. No lease is waited for, since their last owner has given them up itself.
+//!
+//! Invariant: a match is rebuilt before it is claimed, so one that this node cannot run now stays parked.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use rookery_base::metrics::ParkingOutcome;
+use rookery_boxed::boxed;
+use rookery_cluster::{facts, retry};
+use rookery_executor::room::PARKED_TOO_LONG;
+use rookery_gossip::MemberState;
+use rookery_ownership::row::Swap;
+use rookery_protocol::MatchId;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::{self, PeerRequest, UpBody};
+use rookery_store::{Cas, Configuration, FinalStatus, Finish, MatchRow, ParkedEntry, ParkedImage, Sign, StoreError};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use super::image::ParkedMatch;
+use super::queue::{BATCHES_MAX, Queue, Taker};
+use super::shortfall;
+use crate::matches::Matches;
+use crate::modules::Purpose;
+use crate::replication::lacks_passwords;
+
+/// How often the list is read while matches are parked, and while this node cannot resume those that it has tried.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+const TRY_AGAIN_EVERY: Duration = Duration::from_secs(5);
+
+const READY_POLL: Duration = Duration::from_millis(25);
+
+/// Nodes that start together have met this long after the first two did.
+const MET_WITHIN: Duration = Duration::from_millis(500);
+
+/// When the number of parked matches stays the same for this long, a node also takes the shares of the others.
+const STALLED_AFTER: Duration = Duration::from_secs(3);
+
+/// After this time a gateway may have stopped repeating that a socket has closed, so it must report its seats anew.
+const STREAMS_KEPT_MS: u64 = 10_000;
+
+const LISTED_AT_ONCE: u32 = 4_096;
+const DISCARDED_AT_ONCE: usize = 64;
+
+/// Further matches for which somebody waits keep their place in the order.
+const AWAITED_MAX: usize = 1_024;
+
+/// Resumes this node's share of the parked matches, until the node stops.
+#[boxed]
+pub async fn resume_parked(matches: Arc<Matches>) {
+    shortfall::report(&matches.context);
+    let (store, mut last_change) = (matches.context.store(), (0, Instant::now()));
+    while !matches.member.draining().is_ordered() {
+        // The store reports its own outages.
+        let entries = retry::until_answered(|| list(&matches), |_| {})
+            .await
+            .unwrap_or_default();
+        let (current, void): (Vec<_>, Vec<_>) = entries.into_iter().partition(|entry| entry.is_current);
+        matches.context.metrics().matches_parked.set(current.len() as i64);
+        if last_change.0 != current.len() {
+            last_change = (current.len(), Instant::now());
+        }
+        if current.is_empty() {
+            discard(&matches, &void).await;
+            store.until_sign(Sign::Parked, LOOK_EVERY, |pulse| pulse.mark > 0).await;
+        } else if may_resume(&matches) {
+            let is_stalled = last_change.1.elapsed() >= STALLED_AFTER;
+            if resume_share(&matches, Queue::new(current), is_stalled).await == 0 {
+                discard(&matches, &void).await;
+                sleep(if is_stalled { TRY_AGAIN_EVERY } else { LOOK_EVERY }).await;
+            }
+        } else {
+            await_readiness(&matches).await;
+            last_change.1 = Instant::now();
+        }
+    }
+}
+
+#[boxed]
+impl Matches {
+    /// Has a match resumed before the others, if it is parked.
+    pub fn hurry_parked(&self, row: &MatchRow) {
+        if row.is_parked() {
+            let mut awaited = self.awaited_parked.lock();
+            if awaited.len() < AWAITED_MAX {
+                awaited.insert(row.id);
+            }
+        }
+    }
+
+    /// Ends a parked match that no node can run, and so without its last call. Returns whether it was still parked.
+    ///
+    /// # Errors
+    /// The store's.
+    pub async fn end_parked(
+        &self,
+        row: &MatchRow,
+        status: FinalStatus,
+        reason: Option<String>,
+    ) -> Result<bool, StoreError> {
+        let finish = Finish {
+            id: row.id,
+            epoch: row.configuration.epoch,
+            status,
+            outcome: None,
+            reason,
+        };
+        Ok(self.context.store().finish_match(finish).await? == Cas::Done)
+    }
+}
+
+fn may_resume(matches: &Matches) -> bool {
+    matches.member.is_ready() && matches.fence.is_open() && !matches.member.draining().is_ordered()
+}
+
+async fn await_readiness(matches: &Matches) {
+    while !may_resume(matches) {
+        matches.executor.expect_matches();
+        sleep(READY_POLL).await;
+    }
+    if takers(matches).len() > 1 {
+        sleep(MET_WITHIN).await;
+    }
+}
+
+async fn list(matches: &Matches) -> Result<Vec<ParkedEntry>, StoreError> {
+    let mut all: Vec<ParkedEntry> = Vec::new();
+    loop {
+        let after = all.last().map(|last| last.id);
+        let page = matches.context.store().list_parked(after, LISTED_AT_ONCE).await?;
+        let is_last = page.len() < LISTED_AT_ONCE as usize;
+        all.extend(page);
+        if is_last {
+            return Ok(all);
+        }
+    }
+}
+
+async fn discard(matches: &Matches, void: &[ParkedEntry]) {
+    for some in void.chunks(DISCARDED_AT_ONCE) {
+        let images = Vec::from_iter(some.iter().map(|entry| (entry.id, entry.epoch)));
+        if let Err(error) = matches.context.store().discard_parked(&images).await {
+            return tracing::debug!(%error, "the images of resumed matches are deleted later");
+        }
+    }
+}
+
+fn takers(matches: &Matches) -> Vec<Taker> {
+    let members = matches.context.cluster().members().borrow().clone();
+    // Parking came with the same version as passwords.
+    let able = members.iter().filter(|member| {
+        matches!(member.state, MemberState::Joining | MemberState::Ready)
+            && !lacks_passwords(member)
+            && !member.facts.contains_key(facts::FULL)
+    });
+    able.filter_map(|member| {
+        Some(Taker {
+            name: member.peer.node.as_str().parse().ok()?,
+            region: facts::region_of(member).map(str::to_owned),
+        })
+    })
+    .collect()
+}
+
+/// Returns how many matches it has resumed.
+async fn resume_share(matches: &Arc<Matches>, mut queue: Queue, takes_all: bool) -> usize {
+    let (mut batches, mut resumed, began) = (JoinSet::new(), 0, Instant::now());
+    loop {
+        matches.executor.expect_matches();
+        while batches.len() < BATCHES_MAX && may_resume(matches) {
+            let takers = if takes_all { Vec::new() } else { takers(matches) };
+            let batch = queue.next(
+                &matches.context.local().name,
+                &takers,
+                &mut matches.awaited_parked.lock(),
+            );
+            for (node, target) in batch.hints {
+                let peers = matches.peers.clone();
+                matches
+                    .context
+                    .spawn(async move { _ = peers.ask_other(&node, &PeerRequest::Start { target }, LOOK_EVERY).await });
+            }
+            if batch.own.is_empty() {
+                break;
+            }
+            batches.spawn(resume_batch(Arc::clone(matches), batch.own));
+        }
+        match batches.join_next().await {
+            Some(Ok(Ok(count))) => resumed += count,
+            Some(Ok(Err(error))) => tracing::warn!(
+                error = &error as &dyn std::error::Error,
+                "parked matches wait for the store"
+            ),
+            Some(Err(error)) => tracing::error!(%error, "the resuming of parked matches ended early"),
+            None => break,
+        }
+    }
+    if resumed > 0 {
+        tracing::info!(
+            matches = resumed,
+            took_ms = began.elapsed().as_millis() as u64,
+            "parked matches are resumed"
+        );
+    }
+    resumed
+}
+
+/// A parked match that this node is about to claim.
+struct Claim {
+    id: MatchId,
+    swap: Swap<rookery_protocol::NodeLife>,
+    is_expired: bool,
+    /// The inputs of a match that is on its thread, or why its image is of no use.
+    rebuilt: Result<Vec<UpBody>, Refusal>,
+}
+
+async fn resume_batch(matches: Arc<Matches>, ids: Vec<MatchId>) -> Result<usize, StoreError> {
+    let store = matches.context.store();
+    let images = store.read_parked(&ids).await?;
+    let prepared = join_all(Vec::from_iter(
+        images.into_iter().map(|parked| prepare(&matches, parked)),
+    ))
+    .await;
+    if let Some(refusal) = prepared.iter().find_map(|claim| claim.as_ref().err()) {
+        tracing::warn!(%refusal, "matches stay parked");
+    }
+    let claims = Vec::from_iter(prepared.into_iter().flatten());
+    let ids = Vec::from_iter(claims.iter().map(|claim| claim.id));
+    // Before the check, so that a node that stops either leaves the matches parked or waits for them.
+    let _marks = Vec::from_iter(ids.iter().map(|id| matches.under_way.mark(*id)));
+    let rows = if !claims.is_empty() && may_resume(&matches) {
+        let swaps = Vec::from_iter(claims.iter().map(|claim| (claim.id, &claim.swap)));
+        retry::until_answered(|| store.swap_and_read(&swaps, &ids), |_| {}).await
+    } else {
+        Ok(Default::default())
+    };
+    let mut releases = Vec::new();
+    for claim in claims {
+        let row = rows.as_ref().ok().and_then(|rows| rows.get(&claim.id));
+        match row.filter(|row| row.status.is_live() && row.configuration == claim.swap.to) {
+            Some(row) => releases.push(release(&matches, row, claim)),
+            None => matches.executor.drop_match(claim.id, claim.swap.to.epoch),
+        }
+    }
+    let count = join_all(releases).await.len();
+    rows.map(|_| count)
+}
+
+/// # Errors
+/// Why this node cannot run the match now.
+async fn prepare(matches: &Matches, parked: ParkedImage) -> Result<Claim, Refusal> {
+    let (row, context) = (&parked.row, &matches.context);
+    let is_expired = !row.is_saved() && Duration::from_millis(parked.age_ms) >= context.config().matches.parked_for;
+    let from = row.configuration.clone();
+    let to = Configuration {
+        epoch: from.epoch + 1,
+        owner: context.local().clone(),
+        backup: None,
+    };
+    let ours = MatchRow {
+        configuration: to.clone(),
+        ..row.clone()
+    };
+    match put_on_thread(matches, &ours, &parked).await {
+        Err(refusal) if refusal.code == ErrorCode::Unavailable => Err(refusal),
+        Err(refusal) if refusal.code == ErrorCode::ModuleUnsigned => {
+            if is_expired
+                && let Ok(true) = matches
+                    .end_parked(row, FinalStatus::Failed, Some(PARKED_TOO_LONG.into()))
+                    .await
+            {
+                context.metrics().count_parkings(ParkingOutcome::Expired, 1);
+            }
+            Err(refusal)
+        }
+        rebuilt => Ok(Claim {
+            id: row.id,
+            swap: Swap { from, to },
+            is_expired,
+            rebuilt,
+        }),
+    }
+}
+
+/// Returns the inputs that were parked with the match.
+async fn put_on_thread(matches: &Matches, ours: &MatchRow, parked: &ParkedImage) -> Result<Vec<UpBody>, Refusal> {
+    let no_room = || {
+        Refusal::new(
+            ErrorCode::Unavailable,
+            "this node has no memory or mappings left for them",
+        )
+    };
+    let module = matches.modules.load(ours.digest, Purpose::RunningMatch).await?;
+    let turn = matches.turns.replay.acquire().await;
+    let ParkedMatch { mut room, inputs } = peer::decode(&parked.image).map_err(unusable)?;
+    room.keep_gateways(|gateway| parked.age_ms < STREAMS_KEPT_MS && matches.member.is_member(gateway));
+    let reservation = matches
+        .capacity()
+        .reserve_start(matches.executor.owned(), room.rebuild_bytes());
+    let mut reservation = reservation.ok_or_else(no_room)?;
+    let (version, unix_ms) = (module.clone(), matches.context.unix_ms());
+    let origin = match tokio::task::spawn_blocking(move || room.rebuild(&version, unix_ms))
+        .await
+        .map_err(unusable)?
+    {
+        Err(error) if error.is_lack_of_room() => {
+            matches.capacity().exhausted();
+            return Err(no_room());
+        }
+        origin => origin.map_err(unusable)?,
+    };
+    reservation.settle();
+    drop(turn);
+    matches.put_on_thread(ours, module, origin).await?;
+    Ok(inputs)
+}
+
+async fn release(matches: &Arc<Matches>, row: &MatchRow, claim: Claim) {
+    let metrics = matches.context.metrics();
+    metrics.matches_parked.dec();
+    match claim.rebuilt {
+        Ok(inputs) => {
+            if claim.is_expired {
+                tracing::warn!(target = %row.id, "a match is ended: it was parked for longer than matches.parked_for");
+                metrics.count_parkings(ParkingOutcome::Expired, 1);
+            } else {
+                metrics.count_parkings(ParkingOutcome::Resumed, 1);
+            }
+            matches.executor.release_parked(row.id, inputs, claim.is_expired);
+            matches.release_arrived(row, Vec::new(), None).await;
+        }
+        Err(refusal) => {
+            tracing::error!(target = %row.id, %refusal, "a match does not continue from its parked image");
+            matches.give_up_copy(row).await;
+        }
+    }
+}
+
+fn unusable(why: impl std::fmt::Display) -> Refusal {
+    Refusal::new(ErrorCode::Internal, format!("the image cannot be used: {why}"))
+}

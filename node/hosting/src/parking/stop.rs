@@ -1,0 +1,332 @@
+//! What becomes of the matches of a node that stops: they are suspended, and parked while there is time. The others continue from their
+//! backups or their saves, or get their last call.
+//!
+//! Invariant: a match that may be parked is never ended here, since it would come back after its last call.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_base::backoff::Backoff;
+use rookery_base::metrics::ParkingOutcome;
+use rookery_boxed::boxed;
+use rookery_executor::executor::{Listing, SuspendedMatch};
+use rookery_executor::room::NOT_PARKED;
+use rookery_gossip::MemberState;
+use rookery_protocol::MatchId;
+use rookery_store::{Configuration, Parking, StoreError};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::queue::{BATCHES_MAX, is_full};
+use super::{image, shortfall};
+use crate::matches::Matches;
+use crate::moving::ready_life;
+use crate::replication::lacks_passwords;
+use crate::takeover::{hand_back_around, last_saves};
+
+/// The last quarter of the time, and at most this much, is left to the writes under way and to last calls.
+const RESERVE_MAX: Duration = Duration::from_millis(2_500);
+
+/// Both databases refuse a value of 1 GB.
+const IMAGE_BYTES_MAX: u64 = 512 << 20;
+
+const RETRY: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
+const PROGRESS_EVERY: Duration = Duration::from_secs(2);
+
+/// A match with the number of its people.
+type Taken = (MatchId, u32, Box<SuspendedMatch>);
+
+/// What became of one match of a batch.
+enum Written {
+    Parked {
+        epoch: u64,
+    },
+    /// Its row has changed: it has got another backup, or another owner.
+    Outdated,
+    Refused,
+}
+
+/// One stop of a node.
+pub struct Stop {
+    matches: Arc<Matches>,
+    parks: bool,
+    /// Only a drain waits for a store that is away.
+    is_patient: bool,
+    deadline: Instant,
+    /// No write begins after this.
+    writes_until: Instant,
+    parked: u64,
+    /// Matches whose write has no answer.
+    in_doubt: BTreeSet<MatchId>,
+    /// Matches of which nothing can be kept.
+    stateless: BTreeSet<MatchId>,
+    /// Matches that the store does not take.
+    refused: BTreeSet<MatchId>,
+}
+
+#[boxed]
+impl Stop {
+    /// Nodes that are told to stop together know of each other after this time.
+    pub const TOGETHER_WITHIN: Duration = Duration::from_millis(300);
+
+    /// Whether a stop would park now. A node of 0.3.0, the version without passwords, would mark parked matches as lost.
+    pub fn parks(matches: &Matches) -> bool {
+        let has_older = matches
+            .context
+            .cluster()
+            .members()
+            .borrow()
+            .ready()
+            .any(lacks_passwords);
+        !matches.context.config().matches.parked_for.is_zero() && !matches.fence.is_sealed() && !has_older
+    }
+
+    /// Turns new sessions and matches away, and suspends the matches. Sockets are closed after this, so no match sees its players go.
+    pub async fn begin(matches: Arc<Matches>) -> Self {
+        let (context, draining, now) = (&matches.context, matches.member.draining(), Instant::now());
+        let is_patient = draining.is_ordered();
+        let deadline = draining.until().unwrap_or(now + context.config().drain.deadline);
+        let left = deadline.saturating_duration_since(now);
+        draining.finish();
+        draining.order(Duration::ZERO);
+        let parks = Self::parks(&matches);
+        if parks {
+            context.cluster().set_state(MemberState::Draining);
+            let _ = timeout_at(deadline, matches.executor.suspend_all()).await;
+            let has_peers = context.cluster().members().borrow().len() > 1;
+            if has_peers && (!is_patient || matches.member.other_urls().is_empty()) {
+                // This node's players are in the matches of the others too.
+                sleep(Self::TOGETHER_WITHIN.min(left / 10)).await;
+            }
+        }
+        Self {
+            parks,
+            is_patient,
+            deadline,
+            writes_until: deadline - RESERVE_MAX.min(left / 4),
+            parked: 0,
+            in_doubt: BTreeSet::new(),
+            stateless: BTreeSet::new(),
+            refused: BTreeSet::new(),
+            matches,
+        }
+    }
+
+    /// Parks the matches, ends those that cannot continue, and hands the others back.
+    ///
+    /// # Errors
+    /// The store's, if the node's lease could not be ended.
+    pub async fn finish(mut self) -> Result<(), StoreError> {
+        let matches = Arc::clone(&self.matches);
+        self.park().await;
+        let ended = self.end_the_rest().await;
+        let handed_back = hand_back_around(&matches, self.park()).await;
+        let (left, unanswered) = (matches.executor.count(|_| true), self.in_doubt.len());
+        if self.parks && ended + left > 0 {
+            tracing::error!(
+                parked = self.parked,
+                ended,
+                left,
+                unanswered,
+                "not all matches were parked (drain.deadline): those that are left go on from a backup or a save, or are lost"
+            );
+            shortfall::note(&matches.context, (ended + left) as u64);
+        } else if self.parked > 0 {
+            tracing::info!(matches = self.parked, "matches are parked");
+        }
+        handed_back
+    }
+
+    async fn park(&mut self) {
+        if !self.parks {
+            return;
+        }
+        let (mut is_up, is_patient) = (self.matches.context.store().up(), self.is_patient);
+        tokio::select! {
+            _ = timeout_at(self.deadline, self.park_in_rounds()) => {}
+            _ = is_up.wait_for(|is_up| !*is_up), if !is_patient => {}
+        }
+    }
+
+    /// Later rounds find the matches that were arriving, or whose rows were changing.
+    async fn park_in_rounds(&mut self) {
+        let (matches, mut retry) = (Arc::clone(&self.matches), RETRY);
+        for round in 0.. {
+            let mut found = matches.executor.suspend_all().await;
+            found.retain(|(id, _)| {
+                ![&self.in_doubt, &self.stateless, &self.refused]
+                    .iter()
+                    .any(|tried| tried.contains(id))
+            });
+            let left = self.writes_until.saturating_duration_since(Instant::now());
+            if found.is_empty() || left.is_zero() {
+                return;
+            }
+            if round == 0 {
+                tracing::info!(
+                    matches = found.len(),
+                    within_ms = left.as_millis() as u64,
+                    "parking matches"
+                );
+                // A crash after the resume must not lead back to an older save, and a node of 0.3.0 reads only these.
+                last_saves::write(&matches, Instant::now() + left / 3).await;
+            } else {
+                retry.pause().await;
+            }
+            found.sort_by_cached_key(|&(id, people)| {
+                let survives = matches
+                    .executor
+                    .listing_of(id)
+                    .is_some_and(|listing| self.survives(&listing));
+                (people == 0, survives, Reverse(people))
+            });
+            self.park_these(found.into_iter()).await;
+        }
+    }
+
+    async fn park_these(&mut self, mut found: std::vec::IntoIter<(MatchId, u32)>) {
+        let (mut writing, mut logged) = (JoinSet::new(), Instant::now());
+        loop {
+            while writing.len() < BATCHES_MAX {
+                let batch = self.take_batch(&mut found).await;
+                if batch.is_empty() {
+                    break;
+                }
+                self.in_doubt.extend(batch.iter().map(|(id, ..)| *id));
+                writing.spawn(write(Arc::clone(&self.matches), batch, self.writes_until));
+            }
+            let Some(written) = writing.join_next().await else {
+                return;
+            };
+            for (id, written) in written.unwrap_or_default() {
+                self.in_doubt.remove(&id);
+                match written {
+                    Written::Parked { epoch } => {
+                        self.parked += 1;
+                        self.matches.context.metrics().count_parkings(ParkingOutcome::Parked, 1);
+                        self.matches.executor.drop_match(id, epoch);
+                    }
+                    Written::Outdated => self.matches.check_ownership(id),
+                    Written::Refused => _ = self.refused.insert(id),
+                }
+            }
+            if logged.elapsed() >= PROGRESS_EVERY {
+                logged = Instant::now();
+                tracing::info!(
+                    parked = self.parked,
+                    left = found.len() + self.in_doubt.len(),
+                    "parking goes on"
+                );
+            }
+        }
+    }
+
+    async fn take_batch(&mut self, found: &mut std::vec::IntoIter<(MatchId, u32)>) -> Vec<Taken> {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        while !is_full(batch.len(), bytes)
+            && Instant::now() < self.writes_until
+            && let Some((id, people)) = found.next()
+        {
+            match self.matches.executor.take_suspended(id).await {
+                Some(Some(taken)) if image::bytes_of(&taken) > IMAGE_BYTES_MAX => {
+                    tracing::warn!(target = %id, bytes_max = IMAGE_BYTES_MAX, "a match is too large to be parked");
+                    self.refused.insert(id);
+                }
+                Some(Some(taken)) => {
+                    bytes += image::bytes_of(&taken);
+                    batch.push((id, people, taken));
+                }
+                Some(None) => {
+                    tracing::warn!(target = %id, "a match cannot be parked: its module cannot be captured, and saves nothing");
+                    self.stateless.insert(id);
+                }
+                None => {}
+            }
+        }
+        batch
+    }
+
+    /// Whether a match continues without being parked.
+    fn survives(&self, listing: &Listing) -> bool {
+        let is_ready =
+            |backup: &rookery_protocol::NodeLife| ready_life(&self.matches, &backup.name).as_ref() == Ok(backup);
+        listing.is_saved || listing.backup.as_ref().is_some_and(is_ready)
+    }
+
+    /// Returns how many matches it has ended.
+    async fn end_the_rest(&self) -> usize {
+        if self.matches.fence.is_sealed() {
+            return 0;
+        }
+        let mut rest = self
+            .matches
+            .executor
+            .ids(None, usize::MAX, |listing| !self.survives(listing));
+        rest.retain(|id| !self.in_doubt.contains(id));
+        for id in &rest {
+            let reason = if self.parks && !self.stateless.contains(id) {
+                NOT_PARKED
+            } else {
+                "draining"
+            };
+            if self.parks {
+                tracing::warn!(target = %id, reason, "a match is ended because its node stops");
+            }
+            self.matches.executor.end_by_stop(*id, reason).await;
+        }
+        rest.len()
+    }
+}
+
+/// Writes one batch, and returns when its outcome is known.
+async fn write(matches: Arc<Matches>, batch: Vec<Taken>, until: Instant) -> Vec<(MatchId, Written)> {
+    let (store, owner) = (matches.context.store(), matches.context.local().clone());
+    let region = matches.member.region_of(&owner.name);
+    let encode = move |(id, players, taken): Taken| Parking {
+        id,
+        from: Configuration {
+            epoch: taken.epoch,
+            owner: owner.clone(),
+            backup: taken.backup.clone(),
+        },
+        players,
+        image: image::encode(*taken),
+    };
+    let encoding = tokio::task::spawn_blocking(move || Vec::from_iter(batch.into_iter().map(encode)));
+    // It fails only when the runtime shuts down.
+    let batch = encoding.await.unwrap_or_default();
+    let (ids, mut retry) = (Vec::from_iter(batch.iter().map(|parking| parking.id)), RETRY);
+    loop {
+        let error = match store.park_matches(&batch, region.clone()).await {
+            Ok(parked) => {
+                let outcome = |parking: &Parking| match parked.contains(&parking.id) {
+                    true => (
+                        parking.id,
+                        Written::Parked {
+                            epoch: parking.from.epoch,
+                        },
+                    ),
+                    false => (parking.id, Written::Outdated),
+                };
+                return batch.iter().map(outcome).collect();
+            }
+            Err(error) => error,
+        };
+        tracing::warn!(
+            matches = batch.len(),
+            error = &error as &dyn std::error::Error,
+            "the store did not take parked matches"
+        );
+        if (error.is_lasting() || Instant::now() >= until)
+            && let Ok(rows) = store.read_matches(&ids).await
+            && rows
+                .values()
+                .all(|row| row.configuration.owner == *matches.context.local())
+        {
+            return ids.into_iter().map(|id| (id, Written::Refused)).collect();
+        }
+        retry.pause().await;
+    }
+}
