@@ -29,6 +29,7 @@ mod cluster {
     mod metrics;
     mod open_files;
     mod operators;
+    mod parking;
     mod partition;
     mod placement;
     mod proxies;

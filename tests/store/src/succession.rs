@@ -14,6 +14,7 @@ suite! {
     a_match_that_its_owner_does_not_run_is_begun_anew_once,
     the_newest_state_of_a_match_is_kept_and_an_older_epoch_is_refused,
     a_state_goes_with_its_match,
+    a_parked_match_is_neither_lost_nor_taken_over_and_resumes_once,
     a_match_ran_as_long_as_the_life_that_saved_it_last,
     an_image_counts_until_a_newer_state_is_saved_or_its_match_ends,
     matches_that_never_began_go_to_another_owner,
@@ -380,6 +381,83 @@ async fn a_match_ran_as_long_as_the_life_that_saved_it_last(place: &Place) {
     };
     store.save_images(&[image]).await.unwrap();
     assert_eq!(store.ran_until(id).await.unwrap(), Some(150));
+}
+
+async fn a_parked_match_is_neither_lost_nor_taken_over_and_resumes_once(place: &Place) {
+    let store = place.open().await;
+    let (a, b) = (life(&store, "a").await, life(&store, "b").await);
+    let plain = |name: Option<&str>| NewMatch {
+        owner: a.clone(),
+        name: name.map(str::to_owned),
+        ..new_match()
+    };
+    let paired = NewMatch {
+        backup: Some(b.clone()),
+        ..plain(None)
+    };
+    let mut parkings = Vec::new();
+    for new in [plain(None), plain(Some("den")), zone("w/1", &a), paired] {
+        let id = run(&store, new).await;
+        let (from, image) = (row(&store, id).await.configuration, id.to_string().into());
+        parkings.push(rookery_store::Parking {
+            id,
+            from,
+            players: 2,
+            image,
+        });
+    }
+    let ids = Vec::from_iter(parkings.iter().map(|parking| parking.id));
+    let mut outdated = parkings[3].clone();
+    outdated.from.backup = None;
+    assert!(store.park_matches(&[outdated], None).await.unwrap().is_empty());
+    for _ in 0..2 {
+        assert_eq!(store.park_matches(&parkings, Some("eu".into())).await.unwrap().len(), 4);
+    }
+
+    store.release_node(&a).await.unwrap();
+    assert_eq!(store.count_unleased(LONG_MS).await.unwrap(), 0);
+    assert_eq!(store.lose_matches_of(&a.name, a.generation).await.unwrap(), []);
+    assert_eq!(store.lose_unleased(LONG_MS).await.unwrap(), []);
+    assert_eq!(store.lose_abandoned(&[], 0).await.unwrap(), []);
+    assert_eq!(store.take_over_unleased(&b, LONG_MS, 10).await.unwrap(), []);
+    assert_eq!(
+        store.read_signs(&b, &[rookery_store::Sign::Parked]).await.unwrap()[0].mark,
+        1
+    );
+    let images = store.read_parked(&ids).await.unwrap();
+    assert_eq!(images.len(), 4);
+    assert!(
+        images
+            .iter()
+            .all(|parked| parked.row.is_parked() && parked.image == parked.row.id.to_string())
+    );
+
+    let (id, from) = (ids[0], row(&store, ids[0]).await.configuration);
+    let to = Configuration {
+        epoch: from.epoch + 1,
+        owner: b,
+        backup: None,
+    };
+    let void = [(id, from.epoch)];
+    let swap = Swap {
+        id,
+        from,
+        to: to.clone(),
+        new_incarnation: false,
+    };
+    assert_eq!(store.swap_owner(&swap).await.unwrap(), Cas::Done);
+    assert!(store.park_matches(&parkings[..1], None).await.unwrap().is_empty());
+    assert_eq!(store.read_parked(&[id]).await.unwrap(), []);
+    let listed = store.list_parked(None, 10).await.unwrap();
+    assert!(listed.len() == 4 && listed.iter().all(|entry| entry.is_current == (entry.id != id)));
+
+    // A late sweep leaves the image of the next stop alone.
+    parkings[0].from = to;
+    store.park_matches(&parkings[..1], None).await.unwrap();
+    store.discard_parked(&void).await.unwrap();
+    assert_eq!(store.read_parked(&[id]).await.unwrap().len(), 1);
+    store.discard_parked(&[(id, parkings[0].from.epoch + 1)]).await.unwrap();
+    assert_eq!(store.list_parked(None, 10).await.unwrap().len(), 3);
 }
 
 async fn an_image_counts_until_a_newer_state_is_saved_or_its_match_ends(place: &Place) {

@@ -155,6 +155,7 @@ async fn what_does_not_end_in_time_fails_at_the_deadline_and_a_second_signal_doe
     let mut cluster = TestCluster::builder(2)
         .without_backups()
         .set("drain.deadline", "4s")
+        .set("matches.parked_for", "0s")
         .start()
         .await;
     cluster.publish("echo").await;

@@ -191,7 +191,7 @@ async fn a_match_that_is_restored_from_its_last_state_writes_what_is_left_and_en
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
 async fn a_node_that_stops_waits_for_the_last_writes_of_its_matches() {
-    let mut cluster = start(TestCluster::builder(1)).await;
+    let mut cluster = start(TestCluster::builder(1).set("matches.parked_for", "0s")).await;
     let (finishing, ana) = played(&cluster, "courier", 0).await;
     let (drained, ben) = played(&cluster, "courier", 0).await;
 
@@ -207,6 +207,29 @@ async fn a_node_that_stops_waits_for_the_last_writes_of_its_matches() {
     assert!(cluster.node_mut(0).exited(Duration::from_secs(25)).await.success());
     assert_eq!(record(&cluster, &finishing).await, ("ended".into(), 2));
     assert_eq!(record(&cluster, &drained).await, ("failed".into(), 2));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_write_that_was_under_way_when_its_match_was_parked_is_made_once() {
+    let mut cluster = start(TestCluster::builder(1)).await;
+    let (game_match, ana) = played(&cluster, "courier", 0).await;
+    let outage = cluster.take_store().await;
+    ana.send(&game_match, 1, json!({"keep": "prize"})).await;
+    applied(&ana, &game_match).await;
+    signal(cluster.node(0).pid(), rustix::process::Signal::TERM);
+    ana.closed().await;
+    outage.end().await;
+    assert!(cluster.node_mut(0).exited(Duration::from_secs(40)).await.success());
+
+    cluster.restart(0).await;
+    // A parked match is resumed for this.
+    let path = format!("/v1/matches/{game_match}/end");
+    eventually("it is ended", async || {
+        cluster.ops(0).post(&path, json!({})).await.0 == 200
+    })
+    .await;
+    assert_eq!(values_at_the_end(&cluster, &game_match).await, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

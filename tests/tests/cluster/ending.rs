@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 use super::rolling_back::rookery;
 
 /// Stores its signals for its player. The input 1 finishes it, and any other fails.
-fn scribe() -> Vec<u8> {
+pub(super) fn scribe() -> Vec<u8> {
     let message = "(if (i32.ne (i32.load8_u (local.get $ptr)) (i32.const 49)) (then unreachable)) (call $finish @'1')";
     let guest = tape("1.0.0").on("join", KEEP_PLAYER).on("message", message);
     guest.on("signal", STORE_SIGNAL).component()
 }
 
-async fn stored(player: &Client, topic: &str) -> Value {
+pub(super) async fn stored(player: &Client, topic: &str) -> Value {
     let place = json!({"module": "tape", "collection": "signals", "key": topic});
     player
         .ask("storage.get", place)
@@ -25,6 +25,7 @@ async fn stored(player: &Client, topic: &str) -> Value {
 async fn the_write_of_the_last_call_is_stored_before_the_record_for_every_kind_of_end() {
     let builder = TestCluster::builder(1)
         .set("matches.empty_after", "1s")
+        .set("matches.parked_for", "0s")
         .set("drain.deadline", "1s");
     let mut cluster = builder.start().await;
     cluster.ops(0).publish(&scribe()).await;

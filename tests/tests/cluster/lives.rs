@@ -61,6 +61,7 @@ async fn a_node_that_is_told_to_end_leaves_without_being_suspected() {
     let mut cluster = TestCluster::builder(3)
         .without_backups()
         .set("drain.deadline", "3s")
+        .set("matches.parked_for", "0s")
         .start()
         .await;
     cluster.publish("echo").await;

@@ -244,6 +244,31 @@ fn a_seat_of_which_nobody_says_anything_is_away_after_ten_seconds() {
 }
 
 #[test]
+fn a_parked_room_takes_each_input_once_and_holds_its_seats_whatever_the_grace_period() {
+    for (grace_ms, leaves_ms) in [(0, 30_000), (500, 30_000), (60_000, 70_000)] {
+        let mut before = room();
+        let seat = join(&mut before, "a", 1);
+        let mut room = Room::new(before.into_game(), config(3));
+        (room.grace_ms, room.resumption) = (grace_ms, Some(Resumption::Copied));
+        let inputs = [1, 2, 1, 4].map(|n| UpBody::Input {
+            seat,
+            attachment: 1,
+            n,
+            id: None,
+            data: Bytes::from_static(b"1"),
+        });
+        room.unpark(0, &inputs, &mut Vec::new());
+        assert_eq!(room.game().part().seat(seat).unwrap().last_n, 2);
+        let left_ms = (0..20).find_map(|_| {
+            let now_ms = room.next_wake_ms()?;
+            room.wake(now_ms, || true, &mut Vec::new());
+            room.game().part().seat(seat).is_none().then_some(now_ms)
+        });
+        assert_eq!(left_ms, Some(leaves_ms));
+    }
+}
+
+#[test]
 fn a_request_without_an_answer_is_made_again_under_its_id() {
     let mut room = room();
     let seat = join(&mut room, "a", 1);

@@ -83,16 +83,22 @@ async fn a_match_whose_save_refuses_survives_the_loss_of_owner_and_backup_and_a_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clean_restart_needs_no_load() {
-    let mut cluster = ledger_cluster(1).await;
-    let ana = cluster.node(0).guest(Encoding::Json).await;
-    let game_match = ana.create("ledger").await;
-    ana.join(&game_match).await.unwrap();
-    ana.send(&game_match, 1, json!({"stubborn": true})).await;
-    add(&ana, &game_match, 2, 42).await;
-    restart(&mut cluster, 0, &game_match).await;
-    let ben = cluster.node(0).guest(Encoding::Json).await;
-    ben.join(&game_match).await.unwrap();
-    assert_eq!(add(&ben, &game_match, 1, 1).await["sum"], 43);
+    for parked_for in ["0s", "1h"] {
+        let mut cluster = TestCluster::builder(1)
+            .set("matches.parked_for", parked_for)
+            .start()
+            .await;
+        cluster.ops(0).publish(rookery_tests::harness::ledger()).await;
+        let ana = cluster.node(0).guest(Encoding::Json).await;
+        let game_match = ana.create("ledger").await;
+        ana.join(&game_match).await.unwrap();
+        ana.send(&game_match, 1, json!({"stubborn": true})).await;
+        add(&ana, &game_match, 2, 42).await;
+        restart(&mut cluster, 0, &game_match).await;
+        let ben = cluster.node(0).guest(Encoding::Json).await;
+        ben.join(&game_match).await.unwrap();
+        assert_eq!(add(&ben, &game_match, 1, 1).await["sum"], 43);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

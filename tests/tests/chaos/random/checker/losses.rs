@@ -28,7 +28,7 @@ pub(super) fn check(record: &Record, history: &History, verdict: &mut Verdict) {
             Status::Failed => (
                 Kind::Lost,
                 format!("failed ({reason})"),
-                !row.is_saved() && reason == "draining",
+                !row.is_saved() && ["draining", "not_parked"].contains(&reason),
             ),
             Status::Ended if !history.inputs().any(|(_, input)| input.has("finish")) => {
                 (Kind::Lost, format!("ended unasked ({reason})"), false)
