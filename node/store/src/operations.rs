@@ -99,6 +99,7 @@ pub const OPERATIONS: &[&str] = &[
     "revoke_tokens",
     "rotate_token",
     "sanction",
+    "run_time",
     "save_images",
     "save_matches",
     "see_parties",
