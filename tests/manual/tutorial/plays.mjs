@@ -19,7 +19,7 @@ export const PLAYS = {
   "6-tests": { claim: "the tests pass, and one fails without the pace", perform: runTests },
   "7-upgrade": { claim: "running matches get new rules and state, in `rookery dev` and on a node", perform: upgradeLive },
   "8-cluster": { claim: "the match survives its owner, and pays once", perform: killTheOwner },
-  "9-online": { claim: "a node serves the built game, and keeps the coins over a restart", perform: goOnline },
+  "9-online": { claim: "a node serves the deployed game, and keeps a match and the coins over a restart", perform: goOnline },
 };
 
 const GOAL = 10;
@@ -208,11 +208,13 @@ async function killTheOwner(reader) {
 async function goOnline(reader) {
   await reader.stop();
   reader.edit();
-  await reader.type("rookery build", INTERPRETED);
   const restart = await reader.startNode();
-  await reader.type("rookery module publish");
+  await reader.type("rookery deploy");
   const ada = await reader.visit("Ada");
-  const coins = await winAndGetPaid(ada, await reader.visit("Bob"));
+  const bob = await reader.visit("Bob");
+  await ada.collects(2);
+  await restart();
+  const coins = await winAndGetPaid(ada, bob);
   await reader.picture(ada.frame.page());
   await restart();
   // A reload would keep the guest of `keep: "tab"` too.
