@@ -1,6 +1,7 @@
 //! A script's timers by name and its classes, on a real node.
 
-use rookery_tests::harness::{Encoding, TestCluster, until_within};
+use rookery_tests::harness::{Encoding, TestCluster, eventually, until_within};
+use serde_json::json;
 
 use super::{BACK_WITHIN, saved_after, saves};
 use crate::cluster::rolling_back::rookery;
@@ -55,4 +56,57 @@ async fn a_timer_by_name_outlasts_an_upgrade_and_the_death_of_all_nodes() {
         .push_where("a turn", |push| push["data"]["resumed"] == "upgrade,restored")
         .await;
     assert_eq!(turn["data"]["isSame"], true);
+}
+
+/// A turn of a day. Whoever joins hears the match's time at its restore.
+const QUIET: &str = r#"
+export default class {
+  static manifest = { name: "NAME", version: "1.0.0", durability: "stored" };
+  start(ctx) { ctx.after(86_400_000, "turn"); }
+  turn() {}
+  message() {}
+  signal(ctx, { reason }) { if (reason === "restored") this.restoredMs = ctx.nowMs; }
+  join(ctx) { ctx.send("everyone", { restoredMs: this.restoredMs }); }
+  SAVE
+}"#;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_clock_of_a_quiet_match_survives_a_move_and_a_crash() {
+    const NOTES: &str = "rookery_store_seconds_count{operation=\"run_time\"}";
+    let cluster = TestCluster::builder(2).postgres().short_timing();
+    let mut cluster = cluster.set("matches.store_every", "400ms").start().await;
+    let dir = tempfile::tempdir().unwrap();
+    let (ana, mut matches) = (cluster.node(0).guest(Encoding::Json).await, Vec::new());
+    for (name, save) in [("state", ""), ("image", "save() { throw new Error(); } load() {}")] {
+        let file = dir.path().join("match.js");
+        std::fs::write(&file, QUIET.replace("NAME", name).replace("SAVE", save)).unwrap();
+        let (is_published, said) = rookery(&["module", "publish", file.to_str().unwrap()], Some(&cluster)).await;
+        assert!(is_published, "{said}");
+    }
+    for name in ["state", "image"] {
+        let id = ana.create(name).await;
+        for node in cluster.nodes() {
+            let (ops, path) = (cluster.ops(0), format!("/v1/matches/{id}/move"));
+            eventually("the match has moved", async || {
+                ops.post(&path, json!({"to": node.name()})).await.0 == 200
+            })
+            .await;
+        }
+        matches.push(id);
+    }
+    cluster.node_mut(0).kill();
+    // Notes are at least 300 ms apart.
+    let notes = async || cluster.ops(1).metric(NOTES).await.unwrap_or(0.0);
+    let before = notes().await;
+    eventually("three seconds pass", async || notes().await >= before + 13.0).await;
+    cluster.node_mut(1).kill();
+    cluster.restart(1).await;
+    for id in matches {
+        let ben = cluster.node(1).guest(Encoding::Json).await;
+        until_within(BACK_WITHIN, "the match is back", async || ben.join(&id).await.ok()).await;
+        let said = ben
+            .push_where("its time", |push| push["data"]["restoredMs"].is_number())
+            .await;
+        assert!(said["data"]["restoredMs"].as_f64() >= Some(3_000.0), "{said}");
+    }
 }
