@@ -32,7 +32,7 @@ prepare_servers() {
     local file tools=(machine) with_server=(-p rookery --bin rookery)
     case $mode in
         node | scale) tools+=(baseline) ;;
-        hostile | calls | passwords | boards | writes) tools+=("$mode") ;;
+        hostile | calls | passwords | restart | boards | writes) tools+=("$mode") ;;
         datagrams) tools+=(baseline datagrams) ;;
         scripts) tools+=(runtime messages) ;;
         physics) [[ $only == memory ]] || tools+=(messages) ;;

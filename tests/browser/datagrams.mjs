@@ -1,4 +1,5 @@
-// The template `arena` over WebTransport on three nodes: loss, blocked UDP, a killed owner and a drain. Then the loss slider of `rookery dev`.
+// The template `arena` over WebTransport on three nodes: loss, blocked UDP, a killed owner, a drain and a restart.
+// Then the loss slider of `rookery dev`.
 // Usage: node datagrams.mjs BINARY EMPTY_DIR OUT_DIR
 
 import { appendFileSync } from "node:fs";
@@ -117,6 +118,18 @@ await play("datagrams.mjs", Tab, 300, async (stage, { first: binary, second: dir
     await uses(page, "datagrams");
     await playsOn(page);
     expect((await seat()) === first, await seat());
+  });
+  await check("the last node stops, the page shows a pause, and after the start it plays over datagrams again", async () => {
+    await cluster.stop("SIGTERM");
+    await page.locator("#link", { hasText: "paused" }).waitFor();
+    await page.waitForEvent("requestfailed", (request) => request.url().includes("/v1/auth/"));
+    await page.screenshot({ path: path.join(out, "paused.png") });
+    await cluster.startStopped();
+    await page.locator("#link").waitFor({ state: "hidden" });
+    await uses(page, "datagrams");
+    await playsOn(page);
+    expect((await seat()) === first, await seat());
+    expect((await page.evaluate(() => game.current())).seats[0].match === id, "`current` lacks the seat");
   });
   await page.close();
   await cluster.stop("SIGKILL");

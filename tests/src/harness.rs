@@ -14,6 +14,7 @@ mod postgres;
 mod process;
 mod socket;
 mod sql;
+pub mod tables;
 mod tokens;
 
 pub use binary::rookery_binary;

@@ -41,6 +41,7 @@ mod cluster {
     mod registry;
     mod replacing;
     mod replicated;
+    mod restarting;
     mod resuming;
     mod rolling_back;
     mod rotation;

@@ -1,0 +1,164 @@
+//! A restart of all nodes, as players see it: a pause, after which they play on in their seats. `scripts/bench restart` measures its length.
+
+use std::time::Duration;
+
+use rookery_features::scaled;
+use rookery_tests::harness::placed::{create_on, output, seated};
+use rookery_tests::harness::tables::{Fate, Size, Tables};
+use rookery_tests::harness::{
+    Account, Client, Encoding, PATIENCE, SqlConnection, TestCluster, eventually, publish_script,
+};
+use serde_json::json;
+
+/// So fast that a stop finds inputs under way.
+const SMALL: Size = Size {
+    matches: 12,
+    players_per_match: 4,
+    thinking: Duration::from_millis(10),
+};
+
+/// The most matches that one transaction parks.
+const BATCH: usize = 64;
+
+/// Waits until the nodes together own so many matches: more would mean that one runs twice.
+async fn own(cluster: &TestCluster, matches: usize) {
+    eventually("each match runs on one node", async || {
+        let mut owned = 0;
+        for node in cluster.nodes() {
+            let metrics = node.ops().metrics().await;
+            let lines = metrics
+                .lines()
+                .filter(|line| line.starts_with("rookery_matches{") && line.contains("role=\"owner\""));
+            owned += lines
+                .filter_map(|line| line.rsplit(' ').next()?.parse::<usize>().ok())
+                .sum::<usize>();
+        }
+        owned == matches
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_match_plays_on_after_its_only_node_has_got_another_binary() {
+    let size = scaled(SMALL, Size::FULL);
+    let mut tables = Tables::start(TestCluster::builder(1), size).await;
+    tables.stop().await;
+    tables.replace_binary();
+    tables.start_again().await;
+    tables.all_play().await;
+    own(&tables.cluster, size.matches).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn every_match_plays_on_after_three_nodes_were_stopped_together() {
+    let size = scaled(SMALL, Size::FULL);
+    let mut tables = Tables::start(TestCluster::builder(3).postgres(), size).await;
+    for _ in 0..2 {
+        tables.stop().await;
+        tables.start_again().await;
+        tables.all_play().await;
+        own(&tables.cluster, size.matches).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_kill_in_the_middle_of_parking_each_match_continues_or_is_reported_as_lost() {
+    let small = Size {
+        matches: 96,
+        players_per_match: 2,
+        ..Size::FULL
+    };
+    let size = scaled(small, Size::FULL);
+    let mut tables = Tables::start(TestCluster::builder(1), size).await;
+    let mut sql = SqlConnection::open(tables.cluster.store_url()).await;
+    let room = BATCH.max(size.matches / 2);
+    // The transaction that would park more never ends.
+    sql.run(&format!(
+        "create trigger hang before insert on parked when (select count(*) from parked) >= {room} begin
+         select count(*) from matches a, matches b, matches c, matches d, matches e, matches f; end"
+    ))
+    .await;
+    tables.cluster.node_mut(0).terminate();
+    let count = "select count(*) from parked";
+    eventually("some are parked", async || {
+        sql.number(count).await as usize > room - BATCH
+    })
+    .await;
+    tables.cluster.node_mut(0).kill();
+    sql.run("drop trigger hang").await;
+    let parked = sql.number(count).await as usize;
+
+    tables.start_again().await;
+    let (mut continued, mut lost) = (0, 0);
+    for (id, module, fate) in tables.fates().await {
+        let view = tables.cluster.ops(0).match_view(&id).await;
+        match (&fate, view["status"].as_str(), module.ends_with("stored")) {
+            (Fate::Continues, Some("running"), _) => continued += 1,
+            (Fate::Restored, Some("running"), true) => {}
+            (Fate::Lost, Some("lost"), false) => lost += 1,
+            _ => panic!("{fate:?}: {view}"),
+        }
+    }
+    assert_eq!(continued, parked);
+    assert!(lost > 0);
+    own(&tables.cluster, size.matches - lost).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_program_without_a_resume_token_finds_its_seat_and_so_does_a_spectator() {
+    let mut cluster = TestCluster::start(1).await;
+    publish_script(&cluster, concat!(env!("CARGO_MANIFEST_DIR"), "/guests/tally/memory.ts")).await;
+    let address = cluster.node(0).client_address();
+    let (anas, bens) = (Account::guest(address).await, Account::guest(address).await);
+    let open = async |account| Client::open(address, Encoding::Json, account).await;
+    let (ana, ben) = (open(&anas).await, open(&bens).await);
+    let quick = json!({"module": "tally-memory", "resume": true});
+    let first = ana.ask("match.quick", quick.clone()).await.unwrap();
+    let id = first["match"].as_str().unwrap();
+    let watch = json!({"match": id, "role": "spectator"});
+    let watching = ben.ask("match.join", watch.clone()).await.unwrap();
+    ana.send(id, 1, json!("1")).await;
+    output(&ben, id, |said| said["input"] == 1).await;
+
+    cluster.node_mut(0).terminate();
+    for client in [&ana, &ben] {
+        assert_eq!(client.push_of("match.waiting").await["why"], "parked");
+    }
+    cluster.node_mut(0).exited(PATIENCE).await;
+    cluster.restart(0).await;
+
+    let (ana, ben) = (open(&anas).await, open(&bens).await);
+    let (current, again) = tokio::join!(ana.ask("player.current", json!({})), ana.ask("match.quick", quick));
+    assert_eq!(current.unwrap()["seats"][0]["match"], id);
+    let again = again.unwrap();
+    assert_eq!(
+        [&again["match"], &again["seat"], &again["n"]],
+        [&first["match"], &first["seat"], &json!(1)]
+    );
+    assert_eq!(ben.ask("match.join", watch).await.unwrap()["seat"], watching["seat"]);
+    for n in [1, 2] {
+        ana.send(id, n, json!(n.to_string())).await;
+    }
+    assert_eq!(output(&ben, id, |said| said["input"] == 2).await["output"], 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gateway_without_room_holds_its_players_while_their_match_is_parked() {
+    let builder = TestCluster::builder(2).set("drain.deadline", "5s");
+    let mut cluster = builder.set_on(0, "limits.matches", 1).start().await;
+    cluster.publish("echo").await;
+    let id = create_on(&cluster, "echo", 1).await;
+    let ana = seated(&cluster, 0, &id).await;
+    let _ben = seated(&cluster, 0, &create_on(&cluster, "echo", 0).await).await;
+
+    cluster.node_mut(1).terminate();
+    ana.push_where("the pause", |push| push["why"] == "parked").await;
+    ana.send(&id, 1, json!({"all": 1})).await;
+    cluster.node_mut(1).exited(PATIENCE).await;
+    let cleo = cluster.node(0).guest(Encoding::Json).await;
+    cleo.tell("match.join", json!({"match": id})).await;
+    cleo.push_where("the pause", |push| push["why"] == "parked").await;
+    cluster.restart(1).await;
+    output(&ana, &id, |said| said["all"] == 1).await;
+}
