@@ -199,7 +199,7 @@ export class Seat {
       }
       this.#codec = found.codec;
       this.#sit(found.seat, found.n);
-    } else if (found?.why === "ended" || found?.why === "failed" || found?.why === "lost") {
+    } else if (found?.why === "ended" || found?.why === "lost") {
       this.#end(found.why, readPayload(this.#codec, found.result ?? null));
     } else if (this.#leaving !== null) {
       // The seat is given up when its time is over.
@@ -207,6 +207,7 @@ export class Seat {
     } else if (found?.why === "moving") {
       this.host.openAgain();
     } else {
+      // Also after `failed`: only the refusal of a join has the reason.
       this.#join(found?.why === "moved" && found.to ? found.to : this.match);
     }
   }
@@ -315,7 +316,7 @@ export class Seat {
     if (isTemporary(refusal)) {
       this.#joinAt = this.host.now + Number(details.retry_ms ?? RETRY_MS);
     } else if (code === "match.closed" && details.status) {
-      this.#end(details.status as Over, readPayload(this.#codec, details.result ?? details.reason ?? null));
+      this.#end(details.status as Over, readPayload(this.#codec, details.result) ?? details.reason ?? null);
     } else if (code === "match.not_found" || code === "match.closed") this.#end("lost", null);
     else if (code === "forbidden") this.#end("replaced", "replaced");
     else this.#end("refused", refusal);

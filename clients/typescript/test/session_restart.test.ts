@@ -98,6 +98,19 @@ test("a match that has ended during the pause refuses the inputs that waited", (
   assert.deepEqual([talk.heard.at(-1), talk.results.get(input)], ["over: lost null", "match.closed"]);
 });
 
+test("a player learns why their match has failed during the pause, whatever its codec", () => {
+  for (const codec of ["json", "binary"]) {
+    const talk = new Conversation();
+    talk.open();
+    talk.ask({ type: "match.join", match: "m" });
+    talk.answer("match.join", { ...JOINED, codec });
+    stop(talk);
+    talk.open({ resumed: true, gone: [{ match: "m", why: "failed" }] });
+    talk.refuse("match.join", "match.closed", { status: "failed", reason: "parked_too_long" });
+    assert.equal(talk.heard.at(-1), 'over: failed "parked_too_long"');
+  }
+});
+
 test("a page opens three sockets in an hour's pause, also behind a proxy, and is back within three seconds", async () => {
   for (const hasProxy of [false, true]) {
     const browser = new Browser();

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use rookery_client::{Event, Over, Rookery};
 use rookery_features::scaled;
 use rookery_tests::harness::placed::{create_on, output, seated};
 use rookery_tests::harness::tables::{Fate, Size, Tables};
@@ -161,4 +162,26 @@ async fn a_gateway_without_room_holds_its_players_while_their_match_is_parked() 
     cleo.push_where("the pause", |push| push["why"] == "parked").await;
     cluster.restart(1).await;
     output(&ana, &id, |said| said["all"] == 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_player_learns_that_their_match_was_parked_for_too_long() {
+    let mut cluster = TestCluster::start(1).await;
+    cluster.publish("echo").await;
+    let url = format!("http://{}", cluster.node(0).client_address());
+    let game = Rookery::connect(url).guest("Ana").await.unwrap();
+    let table = game.quick("echo", ()).await.unwrap();
+    cluster.node_mut(0).terminate();
+    cluster.node_mut(0).exited(PATIENCE).await;
+    let input = table.submit(json!({"all": 1})).await.unwrap();
+    let mut sql = SqlConnection::open(cluster.store_url()).await;
+    sql.run("update parked set parked_at = 1").await;
+    cluster.restart(0).await;
+
+    tokio::time::timeout(PATIENCE, input).await.unwrap().unwrap_err();
+    let mut last = None;
+    while let Some(event) = table.next().await {
+        last = Some(event);
+    }
+    assert_eq!(last, Some(Event::Over(Over::Failed("parked_too_long".into()))));
 }

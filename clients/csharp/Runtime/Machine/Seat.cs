@@ -135,10 +135,11 @@ namespace Rookery.Machine
                 codec = found["codec"].AsString();
                 Sit(found["seat"].AsLong(), found["n"].AsLong());
             }
-            else if (why is "ended" or "failed" or "lost") End(why, Frames.ReadPayload(codec, Or(found["result"], Json.Null)));
+            else if (why is "ended" or "lost") End(why, Frames.ReadPayload(codec, Or(found["result"], Json.Null)));
             // The seat is given up when its time is over.
             else if (IsLeaving) Left();
             else if (why == "moving") host.OpenAgain();
+            // Also after `failed`: only the refusal of a join has the reason.
             else Join(why == "moved" && to.Length > 0 ? to : Match);
         }
 
@@ -300,7 +301,7 @@ namespace Rookery.Machine
             if (refusal.IsTemporary) joinAt = host.Now + refusal.RetryMs(RetryMs);
             else if (code == "match.closed" && details["status"].AsString().Length > 0)
             {
-                End(details["status"].AsString(), Frames.ReadPayload(codec, Or(details["result"], Or(details["reason"], Json.Null))));
+                End(details["status"].AsString(), Or(Frames.ReadPayload(codec, details["result"]), Or(details["reason"], Json.Null)));
             }
             else if (code is "match.not_found" or "match.closed") End("lost", Json.Null);
             else if (code == "forbidden") End("replaced", "replaced");

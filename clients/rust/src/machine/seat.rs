@@ -267,7 +267,8 @@ impl Seat {
     pub(super) fn look_for(&mut self, mut gone: Message, wire: &mut Wire) {
         let why = gone.text("why").to_owned();
         let result = gone.take_payload("result", self.codec);
-        if let Some(over) = over(&why, result) {
+        // Only the refusal of a join says why a match has failed.
+        if let Some(over) = over(&why, result).filter(|_| why != "failed") {
             return self.end(over, wire);
         }
         match why.as_str() {
@@ -445,11 +446,10 @@ impl Seat {
         };
         match code {
             ErrorCode::MatchClosed | ErrorCode::MatchNotFound => {
-                let said = error
-                    .details
-                    .remove("result")
-                    .or_else(|| error.details.remove("reason"));
-                let said = read_payload(said.map_or(Tree::Null, tree_of), self.codec);
+                let said = match (error.details.remove("result"), error.details.remove("reason")) {
+                    (None, Some(reason)) => Payload::Json(reason),
+                    (result, _) => read_payload(result.map_or(Tree::Null, tree_of), self.codec),
+                };
                 let status = error.details.get("status").and_then(|status| status.as_str());
                 self.end(over(status.unwrap_or_default(), said).unwrap_or(Over::Lost), wire);
             }
