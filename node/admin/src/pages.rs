@@ -1,6 +1,6 @@
 //! Serves the demo page, the playground and the [`console`]: files that are embedded in the binary, with entity tags. Only listed files
 //! are served. The pages get their data over the client protocol, from `/v1/demo/cluster` and from `/v1/dev`. A game's own page is
-//! served by [`folder`].
+//! served by [`folder`] or [`deployed`].
 
 macro_rules! files {
     ($($path:literal, $kind:literal, $source:literal;)*) => {
@@ -8,7 +8,9 @@ macro_rules! files {
     };
 }
 
+mod answer;
 pub mod console;
+pub mod deployed;
 pub mod fallback;
 pub mod folder;
 pub mod live;

@@ -340,6 +340,8 @@ impl Node {
         }
         if let Some(dir) = &config.node.page_dir {
             routes = routes.merge(rookery_admin::pages::folder::routes_with(dir, Fallback::of(&config)));
+        } else if !config.node.demo_page {
+            routes = routes.merge(rookery_admin::pages::deployed::routes(&context, &releases));
         }
         node.supervise(
             &fault,

@@ -1,4 +1,4 @@
-//! Decides which requests without a file get the document of a single-page app (`node.page_fallback`). [`super::folder`] serves it.
+//! Decides which requests without a file get the document of a single-page app (`node.page_fallback`). It serves nothing.
 //!
 //! Invariant: only a browser that opens a page gets it. A program that asks for a script, a picture or a route of the node must see a 404.
 
@@ -47,7 +47,7 @@ pub fn is_under(path: &str, folder: &str) -> bool {
 }
 
 /// A wildcard does not count: browsers send one for scripts, pictures and `fetch`.
-fn accepts_html(headers: &HeaderMap) -> bool {
+pub(super) fn accepts_html(headers: &HeaderMap) -> bool {
     let is_refusal = |parameter: &str| {
         let weight = parameter.strip_prefix("q=").or_else(|| parameter.strip_prefix("Q="));
         weight.is_some_and(|weight| weight.parse() == Ok(0.0_f32))

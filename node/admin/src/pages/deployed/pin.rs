@@ -1,0 +1,139 @@
+//! How a request says which release its page belongs to: by a cookie that came with the document, or by a path below `_release/`.
+//! The files are never rewritten, since an added `<base>` or script would break routers, links to fragments and security policies.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::fmt;
+
+use axum::http::HeaderMap;
+use axum::http::header::COOKIE;
+use rookery_releases::Release;
+
+use crate::pages::answer::INDEX;
+use crate::pages::fallback::accepts_html;
+
+/// Browsers say in this header what they load a file for. They send it to secure origins only.
+const DESTINATION: &str = "sec-fetch-dest";
+
+/// A release as browsers name it: the beginning of its digest. Its number could be guessed, and may be given again after a failover.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct ReleaseId(u64);
+
+impl ReleaseId {
+    pub(super) fn of(release: &Release) -> Self {
+        Self(u64::from_be_bytes(
+            *release.digest.0.first_chunk().expect("a digest has 32 bytes"),
+        ))
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        u64::from_str_radix(text, 16)
+            .ok()
+            .filter(|_| text.len() == 16)
+            .map(Self)
+    }
+}
+
+impl fmt::Display for ReleaseId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+/// What a request is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// A browser opens a document or updates its service worker, and so moves to the active release.
+    Open,
+    /// A page that is open loads one of its files.
+    Load,
+    /// A crawler, or a script that looks for an update, asks what the site is now.
+    Inspect,
+    /// The path names a release.
+    Exact,
+}
+
+impl Purpose {
+    pub(super) fn of(path: &str, headers: &HeaderMap) -> Self {
+        let has = |name: &str, value: &str| headers.get(name).is_some_and(|given| given == value);
+        let is_by_script = has(DESTINATION, "empty") && has("sec-fetch-mode", "cors");
+        let is_inner_frame = has(DESTINATION, "iframe") && has("sec-fetch-site", "same-origin");
+        let is_opened = accepts_html(headers) && !is_by_script && !is_inner_frame;
+        if path == "robots.txt" || path.starts_with(".well-known/") || path == INDEX && is_by_script {
+            Self::Inspect
+        } else if path == INDEX || has("service-worker", "script") || is_opened && may_be_document(path) {
+            // A new service worker stores the page's files for long, so it must not get those of the release before.
+            Self::Open
+        } else if is_opened {
+            Self::Inspect
+        } else {
+            Self::Load
+        }
+    }
+}
+
+/// A picture or a download that is opened in another tab must not take the page to another release.
+fn may_be_document(path: &str) -> bool {
+    mime_guess::from_path(path)
+        .first_raw()
+        .is_none_or(|kind| kind.contains("html"))
+}
+
+/// The release and the file that a path such as `_release/0f3a9c1b5d7e2468/level.json` names.
+pub(super) fn in_path(path: &str) -> Option<(ReleaseId, &str)> {
+    let (release, file) = path.strip_prefix("_release/")?.split_once('/')?;
+    Some((ReleaseId::parse(release)?, file))
+}
+
+/// The cookie that names the release which a browser opened last. It holds for the whole host, because a node does not know its path
+/// behind a proxy. So its name has the cluster's.
+pub(super) struct Cookie {
+    plain: String,
+    /// The name on secure origins. Under one name a browser could hold both cookies, and send the stale one first.
+    secure: String,
+}
+
+impl Cookie {
+    pub(super) fn of_cluster(name: &str) -> Self {
+        let plain = format!(
+            "{}_release",
+            name.replace(|sign: char| !sign.is_ascii_alphanumeric(), "_")
+        );
+        Self {
+            secure: format!("__Host-{plain}"),
+            plain,
+        }
+    }
+
+    pub(super) fn read(&self, headers: &HeaderMap) -> Option<ReleaseId> {
+        [&self.secure, &self.plain].into_iter().find_map(|name| {
+            // Other cookies of the host may have any bytes.
+            let pairs = headers
+                .get_all(COOKIE)
+                .iter()
+                .flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+            pairs
+                .filter_map(|pair| {
+                    std::str::from_utf8(pair)
+                        .ok()?
+                        .trim()
+                        .strip_prefix(name.as_str())?
+                        .strip_prefix('=')
+                })
+                .find_map(ReleaseId::parse)
+        })
+    }
+
+    /// The value of `Set-Cookie` for the answer to a request with these headers.
+    pub(super) fn write(&self, release: ReleaseId, headers: &HeaderMap) -> String {
+        if headers.contains_key(DESTINATION) {
+            // Only such a cookie works in a frame of another site, as on a portal of games.
+            format!(
+                "{}={release}; Path=/; HttpOnly; Secure; SameSite=None; Partitioned",
+                self.secure
+            )
+        } else {
+            format!("{}={release}; Path=/; HttpOnly; SameSite=Lax", self.plain)
+        }
+    }
+}
