@@ -106,10 +106,9 @@ class Stage {
 
 /**
  * Runs a play in a browser of its own and ends the process. The arguments are URL_OF_A_NODE URL_OF_ANOTHER OUT_DIR; the last line
- * says how many checks passed, and the exit code is 1 if any failed. `kind` is the class of its tabs, and `flags` are further
- * ones for Chromium.
+ * says how many checks passed, and the exit code is 1 if any failed. `kind` is the class of its tabs.
  */
-export async function play(title, kind, height, body, flags = []) {
+export async function play(title, kind, height, body) {
   const [first, second, out] = process.argv.slice(2);
   if (!out) {
     console.error(`usage: node ${title} URL_OF_A_NODE URL_OF_ANOTHER OUT_DIR`);
@@ -123,7 +122,7 @@ export async function play(title, kind, height, body, flags = []) {
     chromiumSandbox: process.getuid() !== 0,
     args: [
       "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-      "--disable-component-update", "--disable-sync", ...flags,
+      "--disable-component-update", "--disable-sync",
     ],
   });
   const stage = new Stage(browser, kind, height);

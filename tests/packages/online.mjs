@@ -11,8 +11,6 @@ import { Workshop } from "../browser/workshop.mjs";
 const NAME = "play.example.net";
 const RETRY_MS = 1000;
 const WITHIN_MS = 4 * ARRIVE_MS;
-/** Without it, Chromium lets only public authorities vouch for WebTransport. */
-const FLAGS = ["--webtransport-developer-mode"];
 const shop = new Workshop(process.argv[2], process.argv[3]);
 
 /** @param {string} line @returns {Promise<string>} */
@@ -131,4 +129,4 @@ async function goOnline(stage, { out }) {
 const keepingLog = (stage, given) =>
   goOnline(stage, given).finally(() => shop.run(`journalctl --directory disk/root/var/log/journal > '${given.out}/online.log'`));
 
-await play("online.mjs", Tab, 300, keepingLog, FLAGS);
+await play("online.mjs", Tab, 300, keepingLog);
