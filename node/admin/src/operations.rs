@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 
 use axum::body::Bytes;
 use rookery_backend::Backend;
+use rookery_certificates::Certificates;
 use rookery_cluster::channels::MODULES_GROUP;
 use rookery_cluster::clocks::Clocks;
 use rookery_cluster::context::NodeContext;
@@ -88,6 +89,7 @@ pub struct OperatorParts {
 /// Carries out operators' requests.
 pub struct Operator {
     parts: OperatorParts,
+    certificates: Option<Arc<Certificates>>,
     timelines: Timelines,
     tokens: Arc<Tokens>,
     audit: Arc<Audit>,
@@ -103,12 +105,20 @@ impl Operator {
         let audit = Audit::new(store.clone(), context.shared_metrics(), context.local().name.as_str());
         Self {
             parts,
+            certificates: None,
             timelines,
             tokens,
             audit,
             players: None,
             deployer: None,
         }
+    }
+
+    /// Shows the certificates by ACME too, if the node has any.
+    #[must_use]
+    pub fn with_certificates(mut self, certificates: Option<Arc<Certificates>>) -> Self {
+        self.certificates = certificates;
+        self
     }
 
     /// Spawns the tasks that read the named tokens and write the audit log.
@@ -332,6 +342,11 @@ impl Operations for Operator {
             local,
             silent,
             release: self.deployer.as_ref().and_then(|deployer| deployer.releases().active()),
+            certificates: self
+                .certificates
+                .as_deref()
+                .map(Certificates::views)
+                .unwrap_or_default(),
             lost_writes: self
                 .parts
                 .context

@@ -103,6 +103,9 @@ impl Dev {
                 ("matches.parked_for", "0s".into()),
                 // Every build is published here, so there must be room for many versions.
                 ("limits.module_versions", "100000".into()),
+                // The file may be that of the public server.
+                ("tls.acme.domains", "[]".into()),
+                ("listen.http", "off".into()),
                 ("listen.client", address(0)),
                 ("listen.datagrams", "127.0.0.1:0".into()),
                 ("listen.peer", address(1)),

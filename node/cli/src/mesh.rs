@@ -67,6 +67,7 @@ fn print(cluster: &ClusterView, queues: &Result<Vec<QueueView>, Refusal>, verbos
         format!("cluster {}, leader {leader}{release}", cluster.cluster),
         nodes_table(&cluster.nodes, verbose),
     ];
+    parts.extend(cluster.certificates.iter().map(ToString::to_string));
     let mut problems: Vec<String> = cluster.nodes.iter().filter_map(problem).collect();
     problems.extend(cluster.nodes.iter().filter_map(clock_line));
     problems.extend(cluster.nodes.iter().filter_map(backup_line));

@@ -45,6 +45,10 @@ pub(super) struct Node {
     /// This node's name, `node.name`.
     #[arg(long)]
     name: Option<String>,
+    /// Serve HTTPS on port 443 under this name or public address, `tls.acme.domains`; may be repeated. The node gets its certificate from
+    /// Let's Encrypt or `tls.acme.directory`, to whose terms of service you thereby agree.
+    #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    domain: Vec<String>,
     /// Where it keeps its files, `node.data_dir`.
     #[arg(long, value_name = "DIR")]
     data_dir: Option<String>,
@@ -116,7 +120,9 @@ impl Node {
     }
 
     fn sources(&self) -> Sources {
+        let domains = (!self.domain.is_empty()).then(|| self.domain.join(","));
         let flags = [
+            ("tls.acme.domains", &domains),
             ("node.name", &self.name),
             ("node.data_dir", &self.data_dir),
             ("node.page_dir", &self.page_dir),

@@ -5,12 +5,15 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use rookery_base::metrics::{Metrics, RateClass};
-use rookery_config::Config;
+use rookery_certificates::{Certificates, SealingKeys};
+use rookery_cluster::context::NodeContext;
+use rookery_config::{Config, Domain};
 use rookery_gateway::affinity::Affinity;
 use rookery_gateway::datagrams;
 use rookery_gateway::handshake::Origins;
 use rookery_gateway::outbox::OutboxLimits;
 use rookery_gateway::proxies::Proxies;
+use rookery_gateway::redirect::Redirect;
 use rookery_gateway::renewal::{Files, Renewal};
 use rookery_gateway::settings::{Counters, Settings};
 use rookery_gateway::tls;
@@ -39,20 +42,36 @@ fn counters(metrics: &Metrics) -> Counters {
     }
 }
 
-/// The certificate for clients, if this node serves TLS.
+/// The certificate for clients, if it is from files.
 pub(super) fn certificate(config: &Config, metrics: &Metrics) -> anyhow::Result<Option<Renewal>> {
     let (Some(cert), Some(key)) = (&config.tls.cert, &config.tls.key) else {
         return Ok(None);
     };
     let (cert, key) = (cert.clone(), key.clone());
-    Renewal::start(Files { cert, key }, metrics.tls_certificate_expiry.clone()).map(Some)
+    let renewal = Renewal::start(Files { cert, key }, metrics.tls_certificate_expiry.clone())?;
+    Ok(Some(renewal.with_lifetime(metrics.tls_certificate_lifetime.clone())))
 }
 
-/// Binds `listen.datagrams`, if it is set.
-pub(super) fn bind_datagrams(config: &Config) -> anyhow::Result<Option<UdpSocket>> {
-    let bind =
-        |address| UdpSocket::bind(address).with_context(|| format!("cannot listen on {address} (listen.datagrams)"));
-    config.listen.datagrams.map(bind).transpose()
+/// The certificates for clients, if they are got by ACME.
+pub(super) async fn acme(context: &Arc<NodeContext>) -> anyhow::Result<Option<Arc<Certificates>>> {
+    if !context.config().tls.acme.is_on() {
+        return Ok(None);
+    }
+    let keys = SealingKeys::of(context.config())?;
+    Ok(Some(Certificates::open(Arc::clone(context), keys).await?))
+}
+
+/// What `listen.http` answers on a node whose client listener is advertised as `url`.
+pub(super) fn redirect(config: &Config, url: &str, acme: Option<Arc<Certificates>>) -> anyhow::Result<Redirect> {
+    let target = url
+        .parse::<axum::http::Uri>()
+        .ok()
+        .and_then(|uri| uri.into_parts().authority);
+    Ok(Redirect {
+        target: target.with_context(|| format!("cannot redirect to {url}: advertise.client needs a host in ASCII"))?,
+        hosts: config.tls.acme.domains.iter().map(Domain::host).collect(),
+        proofs: Box::new(move |token| acme.as_ref()?.proof(token)),
+    })
 }
 
 pub(super) fn datagrams(
@@ -108,7 +127,7 @@ pub(super) fn settings(config: &Config, metrics: &Metrics, certificate: Option<&
         },
         counters: counters(metrics),
         affinity: (config.listen.affinity_cookie != "off").then(|| {
-            let is_secure = config.tls.cert.is_some();
+            let is_secure = config.serves_tls();
             Affinity::new(&config.listen.affinity_cookie, config.node_name().as_str(), is_secure)
         }),
         ..Settings::default()

@@ -17,6 +17,7 @@ mod open_files;
 mod parts;
 mod peer_handler;
 mod registration;
+mod sockets;
 
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
@@ -28,7 +29,6 @@ use rookery_boxed::boxed;
 use rookery_cluster::facts::{REGION, ZONE, zone_fact};
 use rookery_gossip::{Cluster, MemberState};
 
-use socket2::SockRef;
 use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
@@ -72,9 +72,6 @@ const REFUSED_POLL: Duration = Duration::from_millis(500);
 /// The most time for leaving the cluster, and again for ending the tasks. What is not done by then is dropped.
 const STOP_WITHIN: Duration = Duration::from_secs(3);
 
-/// Connections that may wait to be accepted, if the system allows so many. With Tokio's 128, a part of a crowd connects a second late.
-const BACKLOG: i32 = 4_096;
-
 /// The database was replaced by an earlier state on purpose. Nothing that the node holds in memory can be relied on any more, so it stops
 /// without writing anything, and should be started again.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
@@ -106,18 +103,12 @@ impl Listeners {
     /// Names the address and the key that sets it.
     pub async fn bind(config: &Config) -> anyhow::Result<Self> {
         let listen = &config.listen;
-        let tcp = |key: &'static str, address: SocketAddr| async move {
-            TcpListener::bind(address)
-                .await
-                .and_then(|listener| SockRef::from(&listener).listen(BACKLOG).map(|()| listener))
-                .with_context(|| format!("cannot listen on {address} (listen.{key})"))
-        };
         let peer =
             UdpSocket::bind(listen.peer).with_context(|| format!("cannot listen on {} (listen.peer)", listen.peer))?;
         Ok(Self {
-            client: tcp("client", listen.client).await?,
+            client: sockets::tcp(config, "client", listen.client).await?,
             peer,
-            ops: tcp("ops", listen.ops).await?,
+            ops: sockets::tcp(config, "ops", listen.ops).await?,
         })
     }
 
@@ -157,7 +148,7 @@ pub async fn run(config: Config, ready: impl FnOnce(&Addresses), orders: Orders)
 async fn live(config: Config, up: oneshot::Sender<Addresses>, orders: Orders) -> anyhow::Result<()> {
     open_files::raise();
     let listeners = Listeners::bind(&config).await?;
-    let datagrams = gateway::bind_datagrams(&config)?;
+    let optional = sockets::Optional::bind(&config, listeners.client.local_addr()?).await?;
     let addresses = listeners.addresses(config.node_name().to_string())?;
     std::fs::create_dir_all(&config.node.data_dir)
         .with_context(|| format!("cannot create {} (node.data_dir)", config.node.data_dir.display()))?;
@@ -169,7 +160,7 @@ async fn live(config: Config, up: oneshot::Sender<Addresses>, orders: Orders) ->
     };
     // Before anything ends a match: registering loses those of this node's earlier life.
     store.announce_ends_to(rookery_backend::jobs::end_listeners(&config));
-    let node = Node::start(config, (listeners, datagrams), &addresses, store, metrics, &orders).await;
+    let node = Node::start(config, (listeners, optional), &addresses, store, metrics, &orders).await;
     let node = match node {
         Ok(node) => node,
         Err(error) if orders.end.is_cancelled() => {
@@ -202,7 +193,7 @@ struct Node {
 impl Node {
     async fn start(
         config: Config,
-        (listeners, datagrams): (Listeners, Option<UdpSocket>),
+        (listeners, optional): (Listeners, sockets::Optional),
         addresses: &Addresses,
         store: Store,
         metrics: Arc<Metrics>,
@@ -303,7 +294,10 @@ impl Node {
         let players = Players::new(Arc::clone(&context), parts.peers.clone(), Arc::clone(&accounts));
         let (hub, leader) = (Arc::clone(&parts.hub), Arc::clone(&parts.leader));
         context.spawn(players::upkeep::run(Arc::clone(&players), hub, leader));
-        let operator = Operator::new(operator_parts(&parts)).with_deployer(Arc::clone(&parts.deployer));
+        let acme = database::patiently(&config, &orders.end, || gateway::acme(&context)).await?;
+        let operator = Operator::new(operator_parts(&parts))
+            .with_certificates(acme.clone())
+            .with_deployer(Arc::clone(&parts.deployer));
         let operator = Arc::new(operator.with_players(Arc::clone(&players)));
         operator.spawn_upkeep();
         let routes = rookery_admin::ops::router(Arc::clone(&operator), Arc::clone(&metrics), ops_token(&config));
@@ -314,7 +308,16 @@ impl Node {
         );
         let certificate = gateway::certificate(&config, &metrics)?;
         let mut settings = gateway::settings(&config, &metrics, certificate.as_ref())?;
-        if let Some(socket) = datagrams {
+        if let Some(acme) = &acme {
+            settings.tls = Some(acme.server_config()?);
+        }
+        if let Some(listener) = optional.http {
+            tracing::info!(bound = %listener.local_addr()?, "plain HTTP is redirected to HTTPS");
+            let redirect = gateway::redirect(&config, &registration.client, acme.clone())?;
+            context.spawn(redirect.serve(listener, settings.proxies.clone()));
+        }
+        if let Some(socket) = optional.datagrams {
+            // A certificate by ACME is not used here: for QUIC, Chromium takes a hash but no private authority.
             settings.datagrams = Some(gateway::datagrams(socket, &config, &metrics, certificate.as_ref())?);
         }
         if let Some(certificate) = certificate {
@@ -353,6 +356,11 @@ impl Node {
         tokio::select! {
             joined = join => joined?,
             () = orders.end.cancelled() => anyhow::bail!("told to stop"),
+        }
+        // A balancer sends the authority to ready nodes only, so readiness cannot wait for a certificate.
+        if let Some(acme) = acme {
+            let reload = orders.reload.subscribe();
+            context.spawn(async move { acme.renew(reload).await });
         }
         Ok(node)
     }

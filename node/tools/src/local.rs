@@ -100,6 +100,9 @@ pub(super) fn environment(ports: &[Ports], index: u16, secret: &str, directory: 
         ("ROOKERY_CLUSTER__DIRECT", "false".into()),
         // The next run begins with fresh matches.
         ("ROOKERY_MATCHES__PARKED_FOR", "0s".into()),
+        // The file may be that of the public server.
+        ("ROOKERY_TLS__ACME__DOMAINS", "[]".into()),
+        ("ROOKERY_LISTEN__HTTP", "off".into()),
         ("ROOKERY_LISTEN__CLIENT", address(own.client)),
         // Any free port: the offer names it.
         ("ROOKERY_LISTEN__DATAGRAMS", address(0)),

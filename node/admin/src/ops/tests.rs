@@ -128,6 +128,7 @@ impl Operations for Node {
         };
         Ok(ClusterView {
             silent: Vec::new(),
+            certificates: Vec::new(),
             lost_writes: Vec::new(),
             differing: Vec::new(),
             cluster: "rookery".into(),

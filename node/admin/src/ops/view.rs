@@ -44,6 +44,9 @@ pub struct ClusterView {
     /// The spans whose writes the database has lost within the last three days, the newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lost_writes: Vec<rookery_store::Loss>,
+    /// The certificates that nodes get by ACME, if the answering node is one of them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub certificates: Vec<rookery_certificates::CertificateView>,
     /// The configuration keys that must be the same on all nodes, and are not.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub differing: Vec<DifferingView>,

@@ -1,0 +1,121 @@
+//! Why a job has failed, in the authority's words and with the likely cure.
+
+use std::time::Instant;
+
+use instant_acme::{Error, Problem};
+use rookery_store::StoreError;
+
+use crate::state::Method;
+
+/// The most characters of an authority's text that are kept.
+const QUOTE_LEN_MAX: usize = 600;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Failure {
+    pub reason: String,
+    /// The challenge that the authority could not validate, if that is the cause.
+    pub refused: Option<Method>,
+    /// For how long no request may follow.
+    pub wait_ms: u64,
+    /// Whether the authority no longer accepts the account.
+    pub is_account_gone: bool,
+}
+
+impl Failure {
+    pub(crate) fn new(reason: impl Into<String>) -> Self {
+        Self {
+            reason: reason.into(),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn of_validation(domain: &str, method: Method, problem: &Problem) -> Self {
+        let (name, port, key) = match method {
+            Method::TlsAlpn => ("TLS-ALPN-01", 443, "listen.client"),
+            Method::Http => ("HTTP-01", 80, "listen.http"),
+        };
+        let cure = match kind(problem) {
+            "dns" => "give the name an A or AAAA record in DNS with this server's public address".into(),
+            "caa" => "allow this authority in the name's CAA record in DNS".into(),
+            _ => format!(
+                "check that DNS (A and AAAA) leads to this server, and that TCP port {port} is open in the firewall and reaches {key}"
+            ),
+        };
+        Self {
+            refused: Some(method),
+            ..Self::new(format!(
+                "{name} for {} failed: {}; {cure}",
+                quote(domain),
+                words(problem)
+            ))
+        }
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Api(problem) => {
+                let cure = match kind(&problem) {
+                    "rejectedIdentifier" | "unsupportedIdentifier" => {
+                        "; check that tls.acme.domains has only public names and addresses"
+                    }
+                    "invalidContact" | "unsupportedContact" => "; change tls.acme.contact",
+                    "externalAccountRequired" => {
+                        "; external accounts are not supported: use another tls.acme.directory, or tls.cert"
+                    }
+                    "accountDoesNotExist" => "; a new account will be registered",
+                    _ => "",
+                };
+                Self {
+                    is_account_gone: kind(&problem) == "accountDoesNotExist",
+                    ..Self::new(format!("the authority refuses: {}{cure}", words(&problem)))
+                }
+            }
+            Error::Timeout(until) => Self {
+                wait_ms: until.map_or(0, |until| {
+                    until.saturating_duration_since(Instant::now()).as_millis() as u64
+                }),
+                ..Self::new("the authority has not finished the order in time")
+            },
+            Error::Json(error) => Self::new(format!(
+                "the answer is not ACME ({}); check tls.acme.directory",
+                quote(&error.to_string())
+            )),
+            other => Self::new(quote(&other.to_string())),
+        }
+    }
+}
+
+impl From<StoreError> for Failure {
+    fn from(error: StoreError) -> Self {
+        Self::new(format!("the order could not be stored: {error}"))
+    }
+}
+
+impl From<rcgen::Error> for Failure {
+    fn from(error: rcgen::Error) -> Self {
+        Self::new(format!("cannot make a certificate request: {error}"))
+    }
+}
+
+/// Returns the type of a problem without its namespace, such as `rateLimited`.
+pub(crate) fn kind(problem: &Problem) -> &str {
+    (problem.r#type.as_deref())
+        .and_then(|urn| urn.rsplit(':').next())
+        .unwrap_or("unknown")
+}
+
+fn words(problem: &Problem) -> String {
+    let parts = problem.subproblems.iter().map(ToString::to_string);
+    let parts: Vec<_> = problem.detail.clone().into_iter().chain(parts).collect();
+    format!("{} ({})", quote(&parts.join(", ")), quote(kind(problem)))
+}
+
+/// Makes one bounded line of an authority's text, which may quote whatever server it has reached.
+pub(crate) fn quote(text: &str) -> String {
+    text.chars()
+        .map(|c| if c.is_control() { ' ' } else { c })
+        .take(QUOTE_LEN_MAX)
+        .collect()
+}

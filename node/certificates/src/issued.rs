@@ -1,0 +1,66 @@
+//! A certificate that an authority has issued, with its key.
+
+use anyhow::Context;
+use instant_acme::CertificateIdentifier;
+use rustls::server::ParsedCertificate;
+use rustls::sign::CertifiedKey;
+use rustls_pki_types::pem::PemObject;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Issued {
+    /// One more than that of the certificate that it replaces.
+    pub number: u64,
+    pub chain_pem: String,
+    pub key_pem: String,
+    /// The start of its validity, or when we got it if that is later: authorities backdate certificates.
+    pub begins_ms: u64,
+    pub ends_ms: u64,
+}
+
+impl Issued {
+    /// Checks that the certificate is for its key and these domains, and reads its times.
+    pub(crate) fn checked(mut self, domains: &[String], now_ms: u64) -> anyhow::Result<Self> {
+        let key = self.certified_key()?;
+        let leaf = key.end_entity_cert()?;
+        for domain in domains {
+            rustls::client::verify_server_name(
+                &ParsedCertificate::try_from(leaf)?,
+                &ServerName::try_from(domain.as_str())?,
+            )?;
+        }
+        let (_, parsed) = x509_parser::parse_x509_certificate(leaf)
+            .ok()
+            .context("it is not X.509")?;
+        let validity = [parsed.validity.not_before, parsed.validity.not_after];
+        [self.begins_ms, self.ends_ms] = validity.map(|time| time.timestamp().max(0) as u64 * 1_000);
+        if (self.begins_ms..self.ends_ms).contains(&now_ms) {
+            self.begins_ms = now_ms;
+        }
+        Ok(self)
+    }
+
+    pub(crate) fn lifetime_ms(&self) -> u64 {
+        self.ends_ms.saturating_sub(self.begins_ms)
+    }
+
+    pub(crate) fn is_newer_than(&self, other: Option<&Self>) -> bool {
+        other.is_none_or(|other| (self.number, self.begins_ms) > (other.number, other.begins_ms))
+    }
+
+    pub(crate) fn certified_key(&self) -> anyhow::Result<CertifiedKey> {
+        let chain = CertificateDer::pem_slice_iter(self.chain_pem.as_bytes()).collect::<Result<_, _>>()?;
+        let key = PrivateKeyDer::from_pem_slice(self.key_pem.as_bytes())?;
+        Ok(CertifiedKey::from_der(
+            chain,
+            key,
+            &rustls::crypto::ring::default_provider(),
+        )?)
+    }
+
+    /// Returns the certificate's name in renewal information (RFC 9773).
+    pub(crate) fn identifier(&self) -> Option<CertificateIdentifier<'static>> {
+        CertificateIdentifier::try_from(&CertificateDer::from_pem_slice(self.chain_pem.as_bytes()).ok()?).ok()
+    }
+}

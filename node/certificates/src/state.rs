@@ -1,0 +1,178 @@
+//! What the nodes share about certificates, as it is stored. The rules are in `schedule`. Times are Unix milliseconds by the database's clock.
+//!
+//! Types with a private key have no `Debug`. A new field needs a default, because two versions share the state during an upgrade.
+
+use std::collections::BTreeMap;
+
+use ring::digest::{SHA256, digest};
+use rookery_config::AcmeSection;
+use serde::{Deserialize, Serialize};
+
+use crate::issued::Issued;
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct State {
+    pub claim: Option<Claim>,
+    /// By the URL of their directory.
+    pub accounts: BTreeMap<String, StoredAccount>,
+    pub entries: Vec<Entry>,
+}
+
+/// The right of one node to talk to authorities. There is one for all entries, because two may need a challenge for the same name.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Claim {
+    pub id: u64,
+    pub node: String,
+    pub until_ms: u64,
+    pub challenges: Vec<Challenge>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Challenge {
+    pub domain: String,
+    pub token: String,
+    /// The key authorization of RFC 8555, 8.1.
+    pub proof: String,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct StoredAccount {
+    /// The library's `AccountCredentials`.
+    pub credentials: serde_json::Value,
+    pub contact: Vec<String>,
+}
+
+/// What a certificate is wanted for. Nodes with equal subjects share one.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Subject {
+    pub directory: String,
+    /// Sorted.
+    pub domains: Vec<String>,
+}
+
+/// The certificate of one subject, and the attempts to get the next.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Entry {
+    pub subject: Subject,
+    /// When a node last began a job for it.
+    pub wanted_ms: u64,
+    pub certificate: Option<Issued>,
+    pub pending: Option<Pending>,
+    /// The time of renewal that the authority suggests.
+    pub suggested_ms: Option<u64>,
+    /// When to ask for that again.
+    pub ask_ms: u64,
+    /// The challenge to try next.
+    pub method: Method,
+    pub backoff: Backoff,
+    pub usage: Usage,
+}
+
+/// An order that may have been finalized. Whoever continues it fetches its certificate instead of ordering another.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Pending {
+    pub url: String,
+    pub key_pem: String,
+}
+
+/// The failures since the last certificate.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Backoff {
+    /// Failed validations.
+    pub refusals: u32,
+    /// Other failures.
+    pub errors: u32,
+    pub retry_ms: u64,
+    /// Until when the authority has asked us to wait.
+    pub held_ms: u64,
+    /// Whether the cause may have been mended, so that the reserve of the rate limits may be used.
+    pub is_urged: bool,
+    pub rehearsals: u32,
+    pub rehearse_ms: u64,
+    pub has_passed_rehearsal: bool,
+    pub refused: BTreeMap<Method, String>,
+    pub error: Option<String>,
+}
+
+/// The latest times at which each of the authority's rate limits was drawn on.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Usage {
+    pub orders: Vec<u64>,
+    pub accounts: Vec<u64>,
+    /// A validation counts from before it is asked for until it has succeeded.
+    pub validations: Vec<u64>,
+    pub certificates: Vec<u64>,
+}
+
+/// A type of challenge.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Method {
+    #[default]
+    TlsAlpn,
+    Http,
+}
+
+impl Method {
+    pub(crate) fn other(self) -> Self {
+        match self {
+            Self::TlsAlpn => Self::Http,
+            Self::Http => Self::TlsAlpn,
+        }
+    }
+}
+
+impl Subject {
+    pub(crate) fn of(config: &AcmeSection) -> Self {
+        let mut domains: Vec<_> = config.domains.iter().map(ToString::to_string).collect();
+        domains.sort();
+        Self {
+            directory: config.directory.clone(),
+            domains,
+        }
+    }
+
+    pub(crate) fn overlaps(&self, other: &Self) -> bool {
+        self.domains.iter().any(|domain| other.domains.contains(domain))
+    }
+
+    /// Returns a short name for gossip.
+    pub(crate) fn digest(&self) -> String {
+        let hash = digest(
+            &SHA256,
+            format!("{} {}", self.directory, self.domains.join(" ")).as_bytes(),
+        );
+        hash.as_ref()[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+}
+
+impl State {
+    pub(crate) fn entry(&self, subject: &Subject) -> Option<&Entry> {
+        self.entries.iter().find(|entry| entry.subject == *subject)
+    }
+
+    /// Returns the entry of a subject, which is added if it is missing.
+    pub(crate) fn entry_mut(&mut self, subject: &Subject) -> &mut Entry {
+        let found = self.entries.iter().position(|entry| entry.subject == *subject);
+        let at = found.unwrap_or_else(|| {
+            self.entries.push(Entry {
+                subject: subject.clone(),
+                ..Entry::default()
+            });
+            self.entries.len() - 1
+        });
+        &mut self.entries[at]
+    }
+
+    pub(crate) fn certificate(&self, subject: &Subject) -> Option<&Issued> {
+        self.entry(subject)?.certificate.as_ref()
+    }
+
+    /// Returns the claim if it is still the one with this id.
+    pub(crate) fn claim_mut(&mut self, id: u64) -> Option<&mut Claim> {
+        self.claim.as_mut().filter(|claim| claim.id == id)
+    }
+}

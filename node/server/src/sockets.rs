@@ -1,0 +1,90 @@
+//! Binds the sockets that face players. With `tls.acme.domains`, `[::]` means all addresses on every system: IPv4 too where sockets are
+//! IPv6-only by default, and IPv4 alone where there is no IPv6.
+
+use std::io;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+
+use rookery_config::Config;
+use socket2::{Domain, SockRef, Socket, Type};
+use tokio::net::TcpListener;
+
+/// Connections that may wait to be accepted, if the system allows so many. With Tokio's 128, a part of a crowd connects a second late.
+const BACKLOG: i32 = 4_096;
+
+/// The sockets that only some nodes have.
+pub(super) struct Optional {
+    pub(super) datagrams: Option<UdpSocket>,
+    pub(super) http: Option<TcpListener>,
+}
+
+impl Optional {
+    /// `client` is where the client listener is bound.
+    pub(super) async fn bind(config: &Config, client: SocketAddr) -> anyhow::Result<Self> {
+        let datagrams = config.listen.datagrams.map(|address| {
+            // The two differ only if the system has chosen the client listener's port.
+            let follows_client = config.tls.acme.is_on() && address == config.listen.client;
+            (udp(config, if follows_client { client } else { address }).or_else(|_| udp(config, address)))
+                .map_err(|error| refusal(error, "datagrams", address))
+        });
+        let (datagrams, mut http) = (datagrams.transpose()?, None);
+        if let Some(address) = config.http_listener() {
+            match tcp(config, "http", address).await {
+                Ok(listener) => http = Some(listener),
+                Err(error) if config.listen.http.is_some() => return Err(error),
+                Err(error) => tracing::warn!(
+                    "{error:#}; this node redirects no plain HTTP, and answers the authority over TLS only"
+                ),
+            }
+        }
+        Ok(Self { datagrams, http })
+    }
+}
+
+/// Binds the address of `listen.<key>`.
+pub(super) async fn tcp(config: &Config, key: &str, address: SocketAddr) -> anyhow::Result<TcpListener> {
+    let bound = async {
+        let (address, both) = plan(config, address, Type::STREAM);
+        let mut listener = TcpListener::bind(address).await?;
+        if let Some(both) = both
+            && SockRef::from(&listener).only_v6()?
+        {
+            // Tokio knows on which systems this option is safe.
+            both.set_reuse_address(SockRef::from(&listener).reuse_address()?)?;
+            drop(listener);
+            both.bind(&address.into())?;
+            both.listen(BACKLOG)?;
+            both.set_nonblocking(true)?;
+            listener = TcpListener::from_std(both.into())?;
+        }
+        SockRef::from(&listener).listen(BACKLOG)?;
+        Ok(listener)
+    };
+    bound.await.map_err(|error| refusal(error, key, address))
+}
+
+fn udp(config: &Config, address: SocketAddr) -> io::Result<UdpSocket> {
+    match plan(config, address, Type::DGRAM) {
+        (address, Some(both)) => both.bind(&address.into()).map(|()| both.into()),
+        (address, None) => UdpSocket::bind(address),
+    }
+}
+
+/// Returns the address to bind, and an unbound socket for both families if it stands for both.
+fn plan(config: &Config, address: SocketAddr, kind: Type) -> (SocketAddr, Option<Socket>) {
+    if !config.tls.acme.is_on() || address.ip() != Ipv6Addr::UNSPECIFIED {
+        return (address, None);
+    }
+    match Socket::new(Domain::IPV6, kind, None) {
+        Ok(both) if both.set_only_v6(false).is_ok() => (address, Some(both)),
+        Ok(_) | Err(_) => ((Ipv4Addr::UNSPECIFIED, address.port()).into(), None),
+    }
+}
+
+fn refusal(error: io::Error, key: &str, address: SocketAddr) -> anyhow::Error {
+    let cure = match (error.kind(), address.port()) {
+        (io::ErrorKind::PermissionDenied, ..1_024) => ", which needs root or CAP_NET_BIND_SERVICE",
+        (io::ErrorKind::AddrInUse, 80 | 443) => ", which another server has, such as nginx or the service `rookery`",
+        _ => "",
+    };
+    anyhow::Error::new(error).context(format!("cannot listen on {address} (listen.{key}){cure}"))
+}
