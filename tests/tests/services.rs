@@ -16,6 +16,7 @@ mod services {
     mod players;
     mod presence;
     mod providers;
+    mod releases;
     mod rooms;
     mod social;
     mod storage;

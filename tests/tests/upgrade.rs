@@ -13,6 +13,7 @@ mod upgrade {
     mod configuration;
     mod conversation;
     mod databases;
+    mod deploying;
     mod directory;
     mod frames;
     mod guarded;

@@ -17,6 +17,9 @@ mod sweep;
 mod verdict;
 pub mod wire;
 
+#[cfg(test)]
+mod tests;
+
 pub use self::deployer::Deployer;
 pub use self::following::Releases;
 pub use self::retained::{Release, Retained};

@@ -149,6 +149,7 @@ mod pulse;
 mod recorded;
 mod records;
 mod relations;
+mod releases;
 mod roll;
 mod samples;
 mod shares;
