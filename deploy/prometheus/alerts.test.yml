@@ -50,6 +50,8 @@ tests:
         values: "2x20"
       - series: 'rookery_settings_differing{job="rookery",instance="b"}'
         values: "2x20"
+      - series: 'rookery_release_active{job="rookery",instance="b"}'
+        values: "-1x20"
       - series: 'rookery_modules_outdated{job="rookery",instance="b"}'
         values: "1x20"
     alert_rule_test:
@@ -62,6 +64,13 @@ tests:
             exp_annotations:
               summary: "2 settings differ between the nodes of rookery"
               action: "`rookery status` names the keys and the nodes. Until they agree, what is paid, sent or deleted depends on the node that does it."
+      - eval_time: 2m
+        alertname: RookeryReleaseRefused
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery, instance: b}
+            exp_annotations:
+              summary: "b refuses the active release"
+              action: "It lacks the page and the settings of that release. `rookery status` on that node says why."
       - eval_time: 2m
         alertname: RookeryModuleOutdated
       - eval_time: 6m

@@ -89,6 +89,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} serves an older version of a module"
           action: "It has not compiled the newest one. `rookery status` names the module, and the log of the node says why."
+      - alert: RookeryReleaseRefused
+        expr: rookery_release_active < 0
+        for: 1m
+        labels:
+          severity: warn
+        annotations:
+          summary: "{{ $labels.instance }} refuses the active release"
+          action: "It lacks the page and the settings of that release. `rookery status` on that node says why."
       - alert: RookeryContentStale
         expr: min by (job) (rookery_content_version) < max by (job) (rookery_content_version offset 1m)
         for: 30s
