@@ -304,8 +304,50 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warn, job: rookery, instance: a}
             exp_annotations:
-              summary: "a: the certificate that players are shown ends within a week"
-              action: "Replace the files of tls.cert and tls.key; no restart is needed. Has whatever renews them stopped? When it has ended, browsers refuse the node."
+              summary: "a: the certificate that players are shown ends soon"
+              action: "With tls.acme.domains, rookery status says why it is not renewed. Otherwise replace the files of tls.cert and tls.key; no restart is needed. When it has ended, browsers refuse the node."
+  - name: certificates are judged by their lifetime
+    interval: 1m
+    input_series:
+      - series: 'rookery_tls_certificate_expiry_timestamp_seconds{job="rookery",instance="2-of-7-days"}'
+        values: "172800x70"
+      - series: 'rookery_tls_certificate_lifetime_seconds{job="rookery",instance="2-of-7-days"}'
+        values: "604800x70"
+      - series: 'rookery_tls_certificate_expiry_timestamp_seconds{job="rookery",instance="1-of-7-days"}'
+        values: "86400x70"
+      - series: 'rookery_tls_certificate_lifetime_seconds{job="rookery",instance="1-of-7-days"}'
+        values: "604800x70"
+      - series: 'rookery_tls_certificate_expiry_timestamp_seconds{job="rookery",instance="14-of-90-days"}'
+        values: "1209600x70"
+      - series: 'rookery_tls_certificate_lifetime_seconds{job="rookery",instance="14-of-90-days"}'
+        values: "7776000x70"
+      - series: 'rookery_tls_certificate_expiry_timestamp_seconds{job="rookery",instance="30-of-365-days"}'
+        values: "2592000x70"
+      - series: 'rookery_tls_certificate_lifetime_seconds{job="rookery",instance="30-of-365-days"}'
+        values: "31536000x70"
+      - series: 'rookery_acme_overdue{job="rookery",instance="a"}'
+        values: "1x70"
+      - series: 'rookery_acme_overdue{job="rookery",instance="b"}'
+        values: "0x40 1x30"
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: RookeryTlsCertificateEnds
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery, instance: 1-of-7-days}
+            exp_annotations:
+              summary: "1-of-7-days: the certificate that players are shown ends soon"
+              action: "With tls.acme.domains, rookery status says why it is not renewed. Otherwise replace the files of tls.cert and tls.key; no restart is needed. When it has ended, browsers refuse the node."
+          - exp_labels: {severity: warn, job: rookery, instance: 14-of-90-days}
+            exp_annotations:
+              summary: "14-of-90-days: the certificate that players are shown ends soon"
+              action: "With tls.acme.domains, rookery status says why it is not renewed. Otherwise replace the files of tls.cert and tls.key; no restart is needed. When it has ended, browsers refuse the node."
+      - eval_time: 65m
+        alertname: RookeryCertificateOverdue
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery, instance: a}
+            exp_annotations:
+              summary: "a: the certificate has been missing or due for renewal for an hour"
+              action: "rookery status has the authority's reason. Check DNS and ports 443 and 80, then send SIGHUP to try again."
   - name: nodes that are cut off, silent or short of room
     interval: 10s
     input_series:

@@ -248,12 +248,23 @@ groups:
           summary: "{{ $labels.instance }}: its certificate for the mesh ends within a week"
           action: "Replace the files of cluster.cert and cluster.key; no restart is needed. When it has ended, peers refuse it at the next connection."
       - alert: RookeryTlsCertificateEnds
-        expr: rookery_tls_certificate_expiry_timestamp_seconds > 0 and rookery_tls_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        # A node of 0.3.0 reports no lifetime, and is warned of a week ahead.
+        expr: >-
+          (rookery_tls_certificate_expiry_timestamp_seconds > 0) - time()
+          < (clamp_max(rookery_tls_certificate_lifetime_seconds / 6, 15 * 86400) or rookery_tls_certificate_expiry_timestamp_seconds * 0 + 7 * 86400)
         labels:
           severity: warn
         annotations:
-          summary: "{{ $labels.instance }}: the certificate that players are shown ends within a week"
-          action: "Replace the files of tls.cert and tls.key; no restart is needed. Has whatever renews them stopped? When it has ended, browsers refuse the node."
+          summary: "{{ $labels.instance }}: the certificate that players are shown ends soon"
+          action: "With tls.acme.domains, rookery status says why it is not renewed. Otherwise replace the files of tls.cert and tls.key; no restart is needed. When it has ended, browsers refuse the node."
+      - alert: RookeryCertificateOverdue
+        expr: rookery_acme_overdue > 0
+        for: 1h
+        labels:
+          severity: warn
+        annotations:
+          summary: "{{ $labels.instance }}: the certificate has been missing or due for renewal for an hour"
+          action: "rookery status has the authority's reason. Check DNS and ports 443 and 80, then send SIGHUP to try again."
       - alert: RookeryClientsRefused
         expr: sum by (job, instance) (rate(rookery_connections_refused_total[5m])) > 0
         for: 2m

@@ -82,7 +82,7 @@ build_guests() {
 # the needs that this run does not meet. PostgreSQL is always met, by scripts/with-postgres.
 unmet_needs() {
     local program
-    for program in promtool nginx haproxy pgbouncer node; do command -v $program > /dev/null || echo $program; done
+    for program in promtool nginx haproxy pgbouncer pebble node; do command -v $program > /dev/null || echo $program; done
     { [ -x /usr/sbin/sshd ] && [ -x /usr/bin/ssh ]; } || echo sshd
     { command -v ip > /dev/null && unshare --net true 2> /dev/null; } || echo namespaces
     grep -qs '^0\{31\}1 ' /proc/net/if_inet6 || echo ipv6

@@ -39,7 +39,7 @@ install_kubernetes() {
 install_tools() {
     local wanted=()
     ! asked unit cluster portable || wanted+=(promtool:prometheus)
-    ! asked cluster measured slow portable || wanted+=(nginx:nginx-light haproxy:haproxy pgbouncer:pgbouncer ip:iproute2)
+    ! asked cluster measured slow portable || wanted+=(nginx:nginx-light haproxy:haproxy pgbouncer:pgbouncer pebble:pebble ip:iproute2)
     ! asked unit cluster slow upgrade earlier client csharp scripts types browser packages manual world lives toolchains portable windows || wanted+=(npm:npm)
     ! asked cluster portable || wanted+=(ssh:openssh-client /usr/sbin/sshd:openssh-server)
     ! asked csharp browser packages manual windows || wanted+=(chromium:chromium)

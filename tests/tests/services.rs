@@ -3,6 +3,7 @@
 mod services {
     mod accounts;
     mod backend;
+    mod certificates;
     mod chat;
     mod content;
     mod cross_cutting;
