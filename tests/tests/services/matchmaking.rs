@@ -3,6 +3,7 @@
 
 mod backfill;
 mod deaths;
+mod deployed;
 mod measured;
 mod present;
 mod ratings;
