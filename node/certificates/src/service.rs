@@ -38,6 +38,7 @@ struct Applied {
     answers: String,
     /// Differs for each failure.
     held_ms: u64,
+    renewal_ms: u64,
 }
 
 #[boxed]
@@ -155,10 +156,11 @@ impl Certificates {
             error!(%error, "a stored certificate or challenge cannot be used");
         }
         let entry = state.entry(&schedule.subject);
-        context
-            .metrics()
-            .acme_overdue
-            .set((entry.map_or(0, renewal_ms) <= now_ms).into());
+        let renewal_ms = entry.map_or(0, renewal_ms);
+        context.metrics().acme_overdue.set((renewal_ms <= now_ms).into());
+        if std::mem::replace(&mut applied.renewal_ms, renewal_ms) != renewal_ms && now_ms < renewal_ms {
+            info!(at = time(renewal_ms), "the certificate's renewal is planned");
+        }
         let held_ms = entry.map_or(0, |entry| entry.backoff.held_ms);
         if std::mem::replace(&mut applied.held_ms, held_ms) != held_ms && held_ms > 0 {
             let view = CertificateView::of(&state, &schedule.subject, now_ms);
@@ -209,14 +211,9 @@ impl Certificates {
                 .metrics()
                 .tls_certificate_lifetime
                 .set((issued.lifetime_ms() / 1_000) as i64);
-            let (domains, next_order) = (
-                subject.domains.join(", "),
-                CertificateView::of(state, own, now_ms).next_order(),
-            );
             info!(
-                domains,
+                domains = subject.domains.join(", "),
                 valid_until = time(issued.ends_ms),
-                next_order,
                 "a certificate is in use"
             );
         }
