@@ -173,7 +173,7 @@ async fn a_signed_release_goes_through_the_public_port_upgrades_matches_and_is_r
         .ok("stored data stays")
         .ok("release 1 is active");
     assert_eq!(ops.match_view("table").await["digest"], module["digest"]);
-    deploy("--list").await.ok("1        active");
+    deploy("--list").await.ok("1  active");
     deploy("--remove 2").await.ok("release 2 is removed");
     assert_eq!(deploy("--list --json").await.json()["releases"][0]["number"], 1);
 }
