@@ -75,9 +75,9 @@ async function goOnline(stage, { out }) {
   await onServer("apt purge -y rookery && rm -rf /var/lib/private/rookery && install -D environment /etc/rookery/environment");
 
   const install = `ROOKERY_DOMAIN=${NAME} apt install -y ./rookery.deb`;
-  await check("the installation says so when another server has port 80", async () => {
-    await onServer("systemd-run --unit other --socket-property ListenStream=80 true");
-    await assert.rejects(onServer(install), /:80.*did not start/s);
+  await check("the installation says so when another server has port 443", async () => {
+    await onServer("systemd-run --unit other --socket-property ListenStream=443 true");
+    await assert.rejects(onServer(install), /:443.*did not start/s);
     await onServer("! systemctl is-active rookery && ! systemctl is-enabled rookery && test ! -e /etc/rookery/domain");
   });
   await onServer("systemctl stop other.socket");

@@ -103,10 +103,12 @@ impl Listeners {
     /// Names the address and the key that sets it.
     pub async fn bind(config: &Config) -> anyhow::Result<Self> {
         let listen = &config.listen;
+        // First, since its error names the likely cause when all ports are taken.
+        let client = sockets::tcp(config, "client", listen.client).await?;
         let peer =
             UdpSocket::bind(listen.peer).with_context(|| format!("cannot listen on {} (listen.peer)", listen.peer))?;
         Ok(Self {
-            client: sockets::tcp(config, "client", listen.client).await?,
+            client,
             peer,
             ops: sockets::tcp(config, "ops", listen.ops).await?,
         })
