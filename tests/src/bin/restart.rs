@@ -15,17 +15,17 @@ async fn main() {
     let nodes = std::env::args().nth(1).and_then(|nodes| nodes.parse().ok());
     let builder = TestCluster::builder(nodes.expect("usage: restart NODES"));
     let (mut tables, mut figures) = (Tables::start(builder, Size::FULL).await, json!({}));
-    for binary in ["same", "replaced"] {
-        figures[format!("{binary}_stop_s")] = tables.stop().await.as_secs_f64().into();
-        if binary == "replaced" {
-            tables.replace_binary();
+    for cache in ["warm", "cold"] {
+        figures[format!("{cache}_stop_s")] = tables.stop().await.as_secs_f64().into();
+        if cache == "cold" {
+            tables.forget_compiled_code();
         }
         tokio::time::sleep(STOPPED_FOR).await;
         let began = Instant::now();
         tables.start_again().await;
-        figures[format!("{binary}_ready_s")] = began.elapsed().as_secs_f64().into();
+        figures[format!("{cache}_ready_s")] = began.elapsed().as_secs_f64().into();
         tables.all_play().await;
-        figures[format!("{binary}_play_s")] = began.elapsed().as_secs_f64().into();
+        figures[format!("{cache}_play_s")] = began.elapsed().as_secs_f64().into();
     }
     println!("{figures}");
 }

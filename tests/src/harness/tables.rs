@@ -142,26 +142,26 @@ impl Tables {
         took
     }
 
-    /// Has the stopped nodes start as after an upgrade: with `ROOKERY_NEXT_BIN` if that is set, and without the code that they have compiled.
-    pub fn replace_binary(&mut self) {
+    /// Has the stopped nodes compile all modules again, as a binary with another version of wasmtime must.
+    pub fn forget_compiled_code(&mut self) {
         for node in 0..self.cluster.nodes().len() {
             let data_dir = self.cluster.dir().join(self.cluster.node(node).name());
             for cache in ["modules", "engines"] {
                 // Of a link to a shared cache, this removes only the link.
                 std::fs::remove_dir_all(data_dir.join(cache)).expect("the node has compiled code");
             }
-            let next_life = self.cluster.node_mut(node).next_life().compiling_alone();
-            if let Some(binary) = std::env::var_os("ROOKERY_NEXT_BIN") {
-                next_life.program(binary.as_ref());
-            }
+            self.cluster.node_mut(node).next_life().compiling_alone();
         }
     }
 
-    /// Starts all nodes at once, and waits until they are ready.
+    /// Starts all nodes at once, with the binary `ROOKERY_NEXT_BIN` if that is set, and waits until they are ready.
     pub async fn start_again(&mut self) {
         let nodes = 0..self.cluster.nodes().len();
         for node in nodes.clone() {
             let node = self.cluster.node_mut(node);
+            if let Some(binary) = std::env::var_os("ROOKERY_NEXT_BIN") {
+                node.next_life().program(binary.as_ref());
+            }
             *node = node.restart();
         }
         for node in nodes {

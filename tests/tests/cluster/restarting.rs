@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rookery_client::{Event, Over, Rookery};
 use rookery_features::scaled;
-use rookery_tests::harness::placed::{create_on, output, seated};
+use rookery_tests::harness::placed::{output, seated};
 use rookery_tests::harness::tables::{Fate, Size, Tables};
 use rookery_tests::harness::{
     Account, Client, Encoding, PATIENCE, SqlConnection, TestCluster, eventually, publish_script,
@@ -40,11 +40,13 @@ async fn own(cluster: &TestCluster, matches: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_match_plays_on_after_its_only_node_has_got_another_binary() {
+async fn every_match_plays_on_after_a_restart_of_its_only_node() {
     let size = scaled(SMALL, Size::FULL);
     let mut tables = Tables::start(TestCluster::builder(1), size).await;
     tables.stop().await;
-    tables.replace_binary();
+    if scaled(false, true) {
+        tables.forget_compiled_code();
+    }
     tables.start_again().await;
     tables.all_play().await;
     own(&tables.cluster, size.matches).await;
@@ -65,8 +67,9 @@ async fn every_match_plays_on_after_three_nodes_were_stopped_together() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_kill_in_the_middle_of_parking_each_match_continues_or_is_reported_as_lost() {
+    // Those that are not `stored` go first, and are more than one batch.
     let small = Size {
-        matches: 96,
+        matches: 102,
         players_per_match: 2,
         ..Size::FULL
     };
@@ -145,22 +148,26 @@ async fn a_program_without_a_resume_token_finds_its_seat_and_so_does_a_spectator
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_gateway_without_room_holds_its_players_while_their_match_is_parked() {
-    let builder = TestCluster::builder(2).set("drain.deadline", "5s");
-    let mut cluster = builder.set_on(0, "limits.matches", 1).start().await;
+async fn a_gateway_that_cannot_run_a_parked_match_holds_its_players() {
+    let mut cluster = TestCluster::builder(1).set("drain.deadline", "12s").start().await;
     cluster.publish("echo").await;
-    let id = create_on(&cluster, "echo", 1).await;
-    let ana = seated(&cluster, 0, &id).await;
-    let _ben = seated(&cluster, 0, &create_on(&cluster, "echo", 0).await).await;
+    let id = cluster.node(0).guest(Encoding::Json).await.create("echo").await;
+    // The module has no signature.
+    let key = "11qYAYKxCrfVS/7TyWQHOg7hcvPapiMlrwIaaPcHURo=";
+    let mut gateway = cluster.newcomer("gateway").set("modules.keys", key).spawn();
+    gateway.ready().await;
+    cluster.adopt(gateway);
+    cluster.settled().await;
+    let ana = seated(&cluster, 1, &id).await;
 
-    cluster.node_mut(1).terminate();
+    cluster.node_mut(0).terminate();
     ana.push_where("the pause", |push| push["why"] == "parked").await;
     ana.send(&id, 1, json!({"all": 1})).await;
-    cluster.node_mut(1).exited(PATIENCE).await;
-    let cleo = cluster.node(0).guest(Encoding::Json).await;
-    cleo.tell("match.join", json!({"match": id})).await;
-    cleo.push_where("the pause", |push| push["why"] == "parked").await;
-    cluster.restart(1).await;
+    cluster.node_mut(0).exited(PATIENCE).await;
+    let ben = cluster.node(1).guest(Encoding::Json).await;
+    ben.tell("match.join", json!({"match": id})).await;
+    ben.push_where("the pause", |push| push["why"] == "parked").await;
+    cluster.restart(0).await;
     output(&ana, &id, |said| said["all"] == 1).await;
 }
 
@@ -170,7 +177,8 @@ async fn a_player_learns_that_their_match_was_parked_for_too_long() {
     cluster.publish("echo").await;
     let url = format!("http://{}", cluster.node(0).client_address());
     let game = Rookery::connect(url).guest("Ana").await.unwrap();
-    let table = game.quick("echo", ()).await.unwrap();
+    let id = game.create("echo", json!({})).await.unwrap();
+    let table = game.join(&id, ()).await.unwrap();
     cluster.node_mut(0).terminate();
     cluster.node_mut(0).exited(PATIENCE).await;
     let input = table.submit(json!({"all": 1})).await.unwrap();
