@@ -521,6 +521,9 @@ impl Node {
             true => Some(parking::Stop::begin(Arc::clone(&matches)).await),
             false => None,
         };
+        if stop.is_some() && parking::Stop::parks(&matches) {
+            hub.notify_parking();
+        }
         let mut nodes = member.other_urls();
         for session in hub.sessions().all() {
             session.send_on(reason, 0, next_order(&mut nodes));

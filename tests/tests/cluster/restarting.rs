@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use rookery_client::{Event, Over, Rookery};
 use rookery_features::scaled;
-use rookery_tests::harness::placed::{output, seated};
+use rookery_tests::harness::placed::{create_on, output, seated};
 use rookery_tests::harness::tables::{Fate, Size, Tables};
 use rookery_tests::harness::{
     Account, Client, Encoding, PATIENCE, SqlConnection, TestCluster, eventually, publish_script,
 };
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
 /// So fast that a stop finds inputs under way.
@@ -148,26 +149,26 @@ async fn a_program_without_a_resume_token_finds_its_seat_and_so_does_a_spectator
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_gateway_that_cannot_run_a_parked_match_holds_its_players() {
-    let mut cluster = TestCluster::builder(1).set("drain.deadline", "12s").start().await;
+async fn a_gateway_that_lives_on_holds_its_players_while_their_match_is_parked() {
+    let mut cluster = TestCluster::start(2).await;
     cluster.publish("echo").await;
-    let id = cluster.node(0).guest(Encoding::Json).await.create("echo").await;
-    // The module has no signature.
-    let key = "11qYAYKxCrfVS/7TyWQHOg7hcvPapiMlrwIaaPcHURo=";
-    let mut gateway = cluster.newcomer("gateway").set("modules.keys", key).spawn();
-    gateway.ready().await;
-    cluster.adopt(gateway);
-    cluster.settled().await;
+    let id = create_on(&cluster, "echo", 0).await;
     let ana = seated(&cluster, 1, &id).await;
+    let mut sql = SqlConnection::open(cluster.store_url()).await;
+    sql.run(
+        "create trigger stay before update on matches when old.owner_generation = 0 begin select raise(ignore); end",
+    )
+    .await;
 
-    cluster.node_mut(0).terminate();
+    // Ctrl-C parks without moving anything.
+    kill_process(Pid::from_raw(cluster.node(0).pid() as i32).unwrap(), Signal::INT).unwrap();
     ana.push_where("the pause", |push| push["why"] == "parked").await;
     ana.send(&id, 1, json!({"all": 1})).await;
     cluster.node_mut(0).exited(PATIENCE).await;
     let ben = cluster.node(1).guest(Encoding::Json).await;
     ben.tell("match.join", json!({"match": id})).await;
     ben.push_where("the pause", |push| push["why"] == "parked").await;
-    cluster.restart(0).await;
+    sql.run("drop trigger stay").await;
     output(&ana, &id, |said| said["all"] == 1).await;
 }
 

@@ -187,6 +187,18 @@ impl Hub {
         }
     }
 
+    /// This node parks its matches: tells their players here, and all others too if no node remains. The owners' own word may come only
+    /// after the sockets are closed.
+    pub fn notify_parking(&self) {
+        let (local, is_last) = (self.context().local(), self.member().other_urls().is_empty());
+        for link in self.all_links() {
+            let mut link = link.lock();
+            if is_last || link.is_owned_by(&local.name, local.generation) {
+                link.notify_paused("parked");
+            }
+        }
+    }
+
     /// The connection to a node was lost. What was sent to it may not have arrived.
     pub fn uplink_lost(self: &Arc<Self>, node: &NodeName) {
         let now_ms = self.context().now_ms();
