@@ -30,10 +30,14 @@ export class Workshop {
       return job.ended;
     };
     job.says = (pattern) =>
-      eventually(() => `${pattern} in: ${job.output}`, () => {
-        expect(this.#jobs.has(job), `${line} has ended: ${job.output}`);
-        return pattern.exec(job.output);
-      }, START_MS);
+      eventually(
+        () => `${pattern} in: ${job.output}`,
+        () => {
+          expect(this.#jobs.has(job), `${line} has ended: ${job.output}`);
+          return pattern.exec(job.output);
+        },
+        START_MS,
+      );
     this.#jobs.add(job);
     shell.on("close", () => this.#jobs.delete(job));
     return job;
@@ -51,10 +55,11 @@ export class Workshop {
     writeFileSync(path.join(this.dir, file), text.replace(old, replacement));
   }
 
-  /** Starts a node that serves a folder, and nginx by deploy/load-balancers/nginx-path.conf. Returns the page's URL and the node's `ops`. */
-  async behindNginx(folder, options = "") {
+  /** Starts a node that serves a folder or its releases, and nginx by deploy/load-balancers/nginx-path.conf. Returns the page's URL and the node's `ops`. */
+  async behindNginx(folder = "", options = "") {
+    const page = folder && `--page-dir ${folder}`;
     const listen = ["client", "peer", "ops"].map((name) => `--listen-${name} 127.0.0.1:0`).join(" ");
-    const [, client, ops] = await this.start(`exec rookery node --page-dir ${folder} ${options} ${listen}`).says(/client=(\S+) .* ops=(\S+)/);
+    const [, client, ops] = await this.start(`exec rookery node ${page} ${options} ${listen}`).says(/client=(\S+) .* ops=(\S+)/);
     const front = `127.0.0.1:${await freePort()}`;
     const files = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path ${this.dir}/nginx-${kind};`);
     const config = readFileSync(new URL("../../deploy/load-balancers/nginx-path.conf", import.meta.url), "utf8")
@@ -64,7 +69,10 @@ export class Workshop {
     writeFileSync(path.join(this.dir, "nginx.conf"), config);
     const nginx = this.start('exec nginx -e stderr -c "$PWD/nginx.conf" -g "daemon off; master_process off; pid $PWD/nginx.pid;"');
     const url = `http://${front}/game/`;
-    await eventually(() => `nginx answers: ${nginx.output}`, () => fetch(url).catch(() => false));
+    await eventually(
+      () => `nginx answers: ${nginx.output}`,
+      () => fetch(url).catch(() => false),
+    );
     return { url, ops };
   }
 

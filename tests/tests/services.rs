@@ -14,6 +14,7 @@ mod services {
     mod lost_writes;
     mod matchmaking;
     mod operator_tokens;
+    mod pages;
     mod players;
     mod presence;
     mod providers;
