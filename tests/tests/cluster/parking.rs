@@ -86,6 +86,17 @@ async fn taped(player: &Client, id: &str, digit: u64) -> Value {
     output(player, id, Value::is_string).await
 }
 
+/// Lets no node claim this match once it is parked. For SQLite.
+async fn keep_parked(cluster: &TestCluster, id: &str) -> SqlConnection {
+    let mut database = SqlConnection::open(cluster.store_url()).await;
+    let keep = format!(
+        "create trigger kept before update of owner_generation on matches
+         when old.owner_generation = 0 and old.id = '{id}' begin select raise(ignore); end"
+    );
+    database.run(&keep).await;
+    database
+}
+
 fn parkings(outcome: &str) -> String {
     format!("rookery_match_parkings_total{{outcome=\"{outcome}\"}}")
 }
@@ -100,7 +111,8 @@ async fn a_match_continues_once_with_its_seats_its_timer_and_the_inputs_that_wai
     for card in 1..=10 {
         ana.send(&id, card, json!(card)).await;
     }
-    ana.ask("ping", json!({})).await.unwrap();
+    // The node has read all ten when it answers this.
+    ana.ask("match.list", json!({})).await.unwrap();
     let first = ben.push_of("match.data").await;
     stop(&mut cluster, &[0], Signal::INT).await;
     assert_eq!(ben.push_of("match.waiting").await["why"], "parked");
@@ -129,7 +141,7 @@ async fn a_match_continues_once_with_its_seats_its_timer_and_the_inputs_that_wai
         after >= before + away_ms,
         "only the wall clock ran on: {before} {after}"
     );
-    let (_, timeline) = cluster.ops(0).get(&format!("/v1/matches/{id}/timeline")).await;
+    let (_, timeline) = cluster.ops(0).get(&format!("/v1/timelines/{id}")).await;
     assert_eq!(
         (&timeline["first"], &timeline["gaps"]),
         (&json!(1), &Value::Null),
@@ -283,11 +295,7 @@ async fn matches_with_players_are_parked_first_and_operators_see_and_end_one_tha
     }
     let id = create_on(&cluster, "tape", 0).await;
     let _ana = seated(&cluster, 0, &id).await;
-    let mut database = SqlConnection::open(cluster.store_url()).await;
-    let keep = format!(
-        "create trigger kept before update of owner_generation on matches when old.owner_generation = 0 and old.id = '{id}' begin select raise(ignore); end"
-    );
-    database.run(&keep).await;
+    let mut database = keep_parked(&cluster, &id).await;
     stop(&mut cluster, &[0], Signal::TERM).await;
     // The batch of 64 that it leads may be written after the other one.
     let place = database.number("select rowid from parked where players = 1").await;
@@ -304,4 +312,46 @@ async fn matches_with_players_are_parked_first_and_operators_see_and_end_one_tha
     command(&cluster, 0, &format!("match end {id}")).await;
     assert_eq!(cluster.ops(0).match_view(&id).await["status"], "ended");
     metric_becomes(&cluster, 0, "rookery_matches_parked", 0.0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_mail_of_a_match_waits_through_a_restart_for_its_parked_target() {
+    let mut cluster = TestCluster::start(1).await;
+    let guest = tape("1.0.0").on("message", "(call $tell (i32.const 1) @'den' @'7') (call $finish @'1')");
+    cluster
+        .ops(0)
+        .publish(&guest.on("receive", "(call $finish @'2')").component())
+        .await;
+    let ana = cluster.node(0).guest(Encoding::Json).await;
+    let target = ana.create_with(json!({"module": "tape", "name": "den"})).await.unwrap();
+    let mut database = keep_parked(&cluster, &target).await;
+    stop(&mut cluster, &[0], Signal::TERM).await;
+    cluster.restart(0).await;
+    let sender = create_on(&cluster, "tape", 0).await;
+    let ben = seated(&cluster, 0, &sender).await;
+    ben.send(&sender, 1, json!(1)).await;
+    ben.push_of("match.ended").await;
+    stop(&mut cluster, &[0], Signal::TERM).await;
+
+    database.run("drop trigger kept").await;
+    cluster.restart(0).await;
+    for (id, outcome) in [(sender, 1), (target, 2)] {
+        eventually("it ends", async || {
+            cluster.ops(0).match_view(&id).await["outcome"] == outcome
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_match_whose_image_the_database_refuses_is_ended() {
+    let mut cluster = TestCluster::builder(1).set("drain.deadline", "12s").start().await;
+    cluster.ops(0).publish(&tape("1.0.0").component()).await;
+    let id = create_on(&cluster, "tape", 0).await;
+    let refuse = "create trigger no_room before insert on parked begin select raise(abort, 'no'); end";
+    SqlConnection::open(cluster.store_url()).await.run(refuse).await;
+    stop(&mut cluster, &[0], Signal::TERM).await;
+    assert_eq!(cluster.node(0).log_lines("not all matches were parked").len(), 1);
+    cluster.restart(0).await;
+    ends(&cluster, &id, "failed", "not_parked").await;
 }

@@ -367,7 +367,16 @@ async fn thirty_zones_run_once_each_whichever_node_is_killed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_zones_come_back_with_their_state_when_all_nodes_were_stopped() {
-    let mut cluster = thirty_zones(TestCluster::builder(3)).await;
+    check_zones_come_back(TestCluster::builder(3), 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn all_zones_come_back_from_their_saves_when_parking_is_off() {
+    check_zones_come_back(TestCluster::builder(3).set("matches.parked_for", "0s"), ZONES).await;
+}
+
+async fn check_zones_come_back(builder: rookery_tests::harness::Builder, restored: usize) {
+    let mut cluster = thirty_zones(builder).await;
     let chronicle = Chronicle::default();
     let watcher = Watcher::on(&cluster, 0, &chronicle).await;
     for _ in 0..3 {
@@ -390,7 +399,7 @@ async fn all_zones_come_back_with_their_state_when_all_nodes_were_stopped() {
     owned_once(&cluster).await;
     let watcher = Watcher::on(&cluster, 1, &chronicle).await;
     chronicle.beat_on(BACK_WITHIN, "all zones are heard again").await;
-    assert_eq!(chronicle.assert_remembered(&before, at_ms), ZONES);
+    assert_eq!(chronicle.assert_remembered(&before, at_ms), restored);
     chronicle.check();
     drop(watcher);
 }

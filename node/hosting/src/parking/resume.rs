@@ -15,6 +15,7 @@ use rookery_ownership::row::Swap;
 use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{self, PeerRequest, UpBody};
+use rookery_runtime::wasm::Module;
 use rookery_store::{Cas, Configuration, FinalStatus, Finish, MatchRow, ParkedEntry, ParkedImage, Sign, StoreError};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -263,18 +264,23 @@ async fn prepare(matches: &Matches, parked: ParkedImage) -> Result<Claim, Refusa
         configuration: to.clone(),
         ..row.clone()
     };
-    match put_on_thread(matches, &ours, &parked).await {
-        Err(refusal) if refusal.code == ErrorCode::Unavailable => Err(refusal),
-        Err(refusal) if refusal.code == ErrorCode::ModuleUnsigned => {
+    let module = match matches.modules.load(row.digest, Purpose::RunningMatch).await {
+        Ok(module) => module,
+        // Another node may load it, or this one once an operator has signed it or corrected a setting.
+        Err(refusal) => {
             if is_expired
+                && refusal.code != ErrorCode::Unavailable
                 && let Ok(true) = matches
                     .end_parked(row, FinalStatus::Failed, Some(PARKED_TOO_LONG.into()))
                     .await
             {
                 context.metrics().count_parkings(ParkingOutcome::Expired, 1);
             }
-            Err(refusal)
+            return Err(refusal);
         }
+    };
+    match put_on_thread(matches, &ours, module, &parked).await {
+        Err(refusal) if refusal.code == ErrorCode::Unavailable => Err(refusal),
         rebuilt => Ok(Claim {
             id: row.id,
             swap: Swap { from, to },
@@ -285,14 +291,18 @@ async fn prepare(matches: &Matches, parked: ParkedImage) -> Result<Claim, Refusa
 }
 
 /// Returns the inputs that were parked with the match.
-async fn put_on_thread(matches: &Matches, ours: &MatchRow, parked: &ParkedImage) -> Result<Vec<UpBody>, Refusal> {
+async fn put_on_thread(
+    matches: &Matches,
+    ours: &MatchRow,
+    module: Module,
+    parked: &ParkedImage,
+) -> Result<Vec<UpBody>, Refusal> {
     let no_room = || {
         Refusal::new(
             ErrorCode::Unavailable,
             "this node has no memory or mappings left for them",
         )
     };
-    let module = matches.modules.load(ours.digest, Purpose::RunningMatch).await?;
     let turn = matches.turns.replay.acquire().await;
     let ParkedMatch { mut room, inputs } = peer::decode(&parked.image).map_err(unusable)?;
     room.keep_gateways(|gateway| parked.age_ms < STREAMS_KEPT_MS && matches.member.is_member(gateway));
