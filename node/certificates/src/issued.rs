@@ -8,6 +8,9 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use serde::{Deserialize, Serialize};
 
+/// How far an authority's clock may be ahead of ours.
+const SKEW_MS: u64 = 5 * 60_000;
+
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Issued {
     /// One more than that of the certificate that it replaces.
@@ -20,8 +23,8 @@ pub(crate) struct Issued {
 }
 
 impl Issued {
-    /// Checks that the certificate is for its key and these domains, and reads its times.
-    pub(crate) fn checked(mut self, domains: &[String], now_ms: u64) -> anyhow::Result<Self> {
+    /// Checks that the certificate is for its key and these domains, and reads its times. It must be valid now if `last` still is.
+    pub(crate) fn checked(mut self, domains: &[String], last: Option<&Self>, now_ms: u64) -> anyhow::Result<Self> {
         let key = self.certified_key()?;
         let leaf = key.end_entity_cert()?;
         for domain in domains {
@@ -35,6 +38,11 @@ impl Issued {
             .context("it is not X.509")?;
         let validity = [parsed.validity.not_before, parsed.validity.not_after];
         [self.begins_ms, self.ends_ms] = validity.map(|time| time.timestamp().max(0) as u64 * 1_000);
+        let is_valid = |issued: &Self| issued.begins_ms <= now_ms + SKEW_MS && now_ms < issued.ends_ms;
+        anyhow::ensure!(
+            is_valid(&self) || !last.is_some_and(is_valid),
+            "it is not valid now; check the clocks of the authority and the database"
+        );
         if (self.begins_ms..self.ends_ms).contains(&now_ms) {
             self.begins_ms = now_ms;
         }
@@ -62,5 +70,34 @@ impl Issued {
     /// Returns the certificate's name in renewal information (RFC 9773).
     pub(crate) fn identifier(&self) -> Option<CertificateIdentifier<'static>> {
         CertificateIdentifier::try_from(&CertificateDer::from_pem_slice(self.chain_pem.as_bytes()).ok()?).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_certificate_for_another_time_or_name_replaces_no_good_one() {
+        let check = |year, name: &str, last: Option<&Issued>| {
+            let (key, mut params) = (
+                rcgen::KeyPair::generate()?,
+                rcgen::CertificateParams::new([name.into()])?,
+            );
+            [params.not_before, params.not_after] = [year, year + 1].map(|year| rcgen::date_time_ymd(year, 1, 1));
+            let issued = Issued {
+                chain_pem: params.self_signed(&key)?.pem(),
+                key_pem: key.serialize_pem(),
+                ..Issued::default()
+            };
+            let in_2001_ms = 1_000_000_000_000;
+            issued.checked(&["a.test".into()], last, in_2001_ms)
+        };
+        let good = check(2001, "a.test", None).unwrap();
+        assert_eq!(
+            [2000, 2001, 2002].map(|year| check(year, "a.test", Some(&good)).is_ok()),
+            [false, true, false]
+        );
+        assert!(check(2001, "b.test", None).is_err());
     }
 }

@@ -82,6 +82,7 @@ impl Attempt<'_> {
         let pending = Pending {
             url: order.url().into(),
             key_pem: key.serialize_pem(),
+            since_ms: self.vault.now_ms(),
         };
         self.store(|state| state.entry_mut(self.subject).pending = Some(pending.clone()))
             .await?;
@@ -93,18 +94,16 @@ impl Attempt<'_> {
     async fn collect(&self, mut order: Order, key_pem: String) -> Result<Issued, Failure> {
         let failure = match order.poll_certificate(&POLLING).await {
             Ok(chain_pem) => {
-                let number = self
-                    .vault
-                    .known()
-                    .certificate(self.subject)
-                    .map_or(1, |last| last.number + 1);
+                let state = self.vault.known();
+                let last = state.certificate(self.subject);
+                let number = last.map_or(1, |last| last.number + 1);
                 let issued = Issued {
                     number,
                     chain_pem,
                     key_pem,
                     ..Issued::default()
                 };
-                match issued.checked(&self.subject.domains, self.vault.now_ms()) {
+                match issued.checked(&self.subject.domains, last, self.vault.now_ms()) {
                     Ok(issued) => return Ok(issued),
                     Err(error) => Failure {
                         wait_ms: HOUR,
@@ -113,9 +112,20 @@ impl Attempt<'_> {
                 }
             }
             Err(error) if self.is_passing(&error) => return Err(error.into()),
+            Err(error) if order.state().status == OrderStatus::Valid => Failure {
+                wait_ms: HOUR,
+                ..error.into()
+            },
             Err(error) => error.into(),
         };
-        self.store(|state| state.entry_mut(self.subject).pending = None).await?;
+        let was_issued = order.state().status == OrderStatus::Valid;
+        self.store(|state| {
+            let entry = state.entry_mut(self.subject);
+            if entry.pending.take().is_some() && was_issued {
+                note(&mut entry.usage.certificates, self.vault.now_ms());
+            }
+        })
+        .await?;
         Err(failure)
     }
 

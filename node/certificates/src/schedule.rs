@@ -71,7 +71,7 @@ impl Schedule {
         let entry = state.entry_mut(&self.subject);
         let usable = |method| if self.has_http { method } else { Method::TlsAlpn };
         let backoff = &entry.backoff;
-        let rehearses = self.has_staging && backoff.refusals > 0 && !backoff.has_passed_rehearsal;
+        let rehearses = self.has_staging && backoff.refusals > 0;
         let job = if order_ms <= now_ms {
             note(&mut entry.usage.orders, now_ms);
             Job::Order(usable(entry.method))
@@ -105,7 +105,8 @@ impl Schedule {
             (Outcome::Rehearsed(method), _) => {
                 entry.method = *method;
                 let backoff = &mut entry.backoff;
-                (backoff.has_passed_rehearsal, backoff.is_urged, backoff.retry_ms) = (true, true, 0);
+                // The test service may keep passing what the authority refuses.
+                (backoff.rehearse_ms, backoff.is_urged, backoff.retry_ms) = (now_ms + HOUR, true, 0);
             }
             (Outcome::Advised { window_ms, again_in_ms }, _) => {
                 entry.ask_ms = now_ms + (*again_in_ms).clamp(shortened(entry, MINUTE), DAY);
@@ -132,6 +133,11 @@ impl Schedule {
     }
 
     fn back_off(&self, entry: &mut Entry, failure: &Failure, now_ms: u64) {
+        // An order that is stuck at the authority must not keep us from placing another.
+        let patience_ms = shortened(entry, HOUR);
+        entry
+            .pending
+            .take_if(|pending| pending.since_ms.abs_diff(now_ms) >= patience_ms);
         let backoff = &mut entry.backoff;
         let wait_ms = if let Some(method) = failure.refused {
             entry.method = method.other();
@@ -156,7 +162,7 @@ impl Schedule {
         let backoff = &mut state.entry_mut(&self.subject).backoff;
         if backoff.error.is_some() || !backoff.refused.is_empty() {
             (backoff.is_urged, backoff.retry_ms, backoff.refusals) = (true, 0, 0);
-            (backoff.has_passed_rehearsal, backoff.rehearsals) = (false, 0);
+            backoff.rehearsals = 0;
         }
     }
 }

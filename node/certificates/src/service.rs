@@ -1,6 +1,7 @@
 //! The node's handle to its certificates. It keeps handshakes, gossip, metrics and the log in step with the shared state.
 
 use std::cmp::Reverse;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -44,13 +45,19 @@ struct Applied {
 #[boxed]
 impl Certificates {
     /// Reads the stored certificates, and follows their changes while the node runs. It does not contact the authority.
-    pub async fn open(context: Arc<NodeContext>, keys: SealingKeys) -> Result<Arc<Self>, StoreError> {
+    /// `http` is where `listen.http` is bound, if it is.
+    pub async fn open(
+        context: Arc<NodeContext>,
+        keys: SealingKeys,
+        http: Option<SocketAddr>,
+    ) -> Result<Arc<Self>, StoreError> {
         let config = context.config();
         let schedule = Schedule {
             node: context.local().name.to_string(),
             subject: Subject::of(&config.tls.acme),
             has_staging: config.tls.acme.staging().is_some(),
-            has_http: config.http_listener().is_some(),
+            // Another node of this machine may have the port.
+            has_http: http.is_some() || (config.http_listener().is_some() && config.cluster.secret.is_some()),
         };
         let vault = Vault::new(Arc::clone(&context), keys);
         vault.sweep().await?;

@@ -75,6 +75,8 @@ pub(crate) struct Entry {
 pub(crate) struct Pending {
     pub url: String,
     pub key_pem: String,
+    #[serde(default)]
+    pub since_ms: u64,
 }
 
 /// The failures since the last certificate.
@@ -92,7 +94,6 @@ pub(crate) struct Backoff {
     pub is_urged: bool,
     pub rehearsals: u32,
     pub rehearse_ms: u64,
-    pub has_passed_rehearsal: bool,
     pub refused: BTreeMap<Method, String>,
     pub error: Option<String>,
 }

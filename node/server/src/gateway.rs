@@ -1,6 +1,6 @@
 //! The settings of the client listener, from the configuration: limits, origins, proxies, certificates, counters.
 
-use std::net::UdpSocket;
+use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 
 use anyhow::Context;
@@ -53,12 +53,15 @@ pub(super) fn certificate(config: &Config, metrics: &Metrics) -> anyhow::Result<
 }
 
 /// The certificates for clients, if they are got by ACME.
-pub(super) async fn acme(context: &Arc<NodeContext>) -> anyhow::Result<Option<Arc<Certificates>>> {
+pub(super) async fn acme(
+    context: &Arc<NodeContext>,
+    http: Option<SocketAddr>,
+) -> anyhow::Result<Option<Arc<Certificates>>> {
     if !context.config().tls.acme.is_on() {
         return Ok(None);
     }
     let keys = SealingKeys::of(context.config())?;
-    Ok(Some(Certificates::open(Arc::clone(context), keys).await?))
+    Ok(Some(Certificates::open(Arc::clone(context), keys, http).await?))
 }
 
 /// What `listen.http` answers on a node whose client listener is advertised as `url`.

@@ -296,7 +296,8 @@ impl Node {
         let players = Players::new(Arc::clone(&context), parts.peers.clone(), Arc::clone(&accounts));
         let (hub, leader) = (Arc::clone(&parts.hub), Arc::clone(&parts.leader));
         context.spawn(players::upkeep::run(Arc::clone(&players), hub, leader));
-        let acme = database::patiently(&config, &orders.end, || gateway::acme(&context)).await?;
+        let http = optional.http.as_ref().map(TcpListener::local_addr).transpose()?;
+        let acme = database::patiently(&config, &orders.end, || gateway::acme(&context, http)).await?;
         let operator = Operator::new(operator_parts(&parts))
             .with_certificates(acme.clone())
             .with_deployer(Arc::clone(&parts.deployer));

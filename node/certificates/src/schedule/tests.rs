@@ -59,7 +59,7 @@ fn challenges_alternate_and_one_validation_of_the_hour_is_left_for_the_operator(
 }
 
 #[test]
-fn a_passed_rehearsal_brings_the_order_forward_once() {
+fn a_passed_rehearsal_brings_the_order_forward_once_an_hour() {
     let (node, mut state) = (
         Schedule {
             has_staging: true,
@@ -74,6 +74,27 @@ fn a_passed_rehearsal_brings_the_order_forward_once() {
     node.finish(&mut state, job, &Outcome::Rehearsed(Method::Http), START);
     assert_eq!(refuse(&node, &mut state), (0, Method::Http));
     assert_eq!(node.begin(&mut state, 0, START + 10 * MINUTE), None);
+    refuse(&node, &mut state);
+    assert_eq!(node.begin(&mut state, 0, START + HOUR), Some(job));
+}
+
+#[test]
+fn an_order_that_stays_unfinished_is_given_up_after_an_hour() {
+    let (node, mut state) = (node("a", &["x"]), State::default());
+    state.entry_mut(&node.subject).pending = Some(crate::state::Pending {
+        url: String::new(),
+        key_pem: String::new(),
+        since_ms: START,
+    });
+    for (after_ms, is_kept) in [(MINUTE, true), (HOUR, false)] {
+        node.finish(
+            &mut state,
+            Job::Order(Method::Http),
+            &Outcome::Failed(Failure::default()),
+            START + after_ms,
+        );
+        assert_eq!(state.entries[0].pending.is_some(), is_kept);
+    }
 }
 
 #[test]
