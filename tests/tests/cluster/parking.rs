@@ -219,6 +219,8 @@ async fn passwords_and_saved_states_are_parked_and_a_damaged_image_is_reported(b
     let cut = format!("update parked set image = substr(image, 1, 40) where match_id = '{damaged}'");
     SqlConnection::open(cluster.store_url()).await.run(&cut).await;
 
+    // A node that does not park resumes all the same.
+    cluster.node_mut(0).next_life().set("matches.parked_for", "0s");
     cluster.restart(0).await;
     let ben = seated(&cluster, 0, &saved).await;
     assert_eq!(taped(&ben, &saved, 2).await, "12");
@@ -354,4 +356,31 @@ async fn a_match_whose_image_the_database_refuses_is_ended() {
     assert_eq!(cluster.node(0).log_lines("not all matches were parked").len(), 1);
     cluster.restart(0).await;
     ends(&cluster, &id, "failed", "not_parked").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn the_clock_of_a_match_stands_still_while_its_claim_waits_for_the_database() {
+    let mut cluster = TestCluster::builder(1).postgres().start().await;
+    let file = cluster.dir().join("parlour.js");
+    std::fs::write(&file, PARLOUR).unwrap();
+    publish_script(&cluster, file).await;
+    let id = create_on(&cluster, "parlour", 0).await;
+    let began_ms = async |cluster: &TestCluster| {
+        let player = seated(cluster, 0, &id).await;
+        player.send(&id, 1, json!(0)).await;
+        output(&player, &id, Value::is_object).await["began"].as_u64().unwrap()
+    };
+    let before = began_ms(&cluster).await;
+    stop(&mut cluster, &[0], Signal::TERM).await;
+    let (stopped, mut database) = (Instant::now(), SqlConnection::open(cluster.store_url()).await);
+    database.run("begin; select from matches for share").await;
+    cluster.restart(0).await;
+    let waiting = "select count(*) from pg_locks where not granted and pg_backend_pid() = any (pg_blocking_pids(pid))";
+    eventually("the node claims the match", async || database.number(waiting).await > 0).await;
+    tokio::time::sleep(Duration::from_millis(2_500)).await;
+    let away_ms = stopped.elapsed().as_millis() as u64;
+    database.run("commit").await;
+    runs(&cluster, 0, &id).await;
+    assert!(began_ms(&cluster).await >= before + away_ms);
 }

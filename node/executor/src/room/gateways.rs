@@ -258,7 +258,7 @@ impl Room {
         let since = self.game.part().last_seq();
         let resumed_from = missed::resumes_from(self.game.part(), seat, &request);
         if resumed_from.is_some() {
-            self.keeps_outputs_until_ms = now_ms + ASKS_AGAIN_WITHIN_MS;
+            self.keeps_outputs_until_ms = self.keeps_outputs_until_ms.max(now_ms + ASKS_AGAIN_WITHIN_MS);
         }
         self.streams[index].seat(seat, role, request.req, since);
         self.streams[index].set_asked(seat, asked_ms);

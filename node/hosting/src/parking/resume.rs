@@ -2,13 +2,16 @@
 //!
 //! Invariant: a match is rebuilt before it is claimed, so one that this node cannot run now stays parked.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use rookery_base::backoff::Backoff;
 use rookery_base::metrics::ParkingOutcome;
 use rookery_boxed::boxed;
 use rookery_cluster::{facts, retry};
+use rookery_config::MatchesSection;
 use rookery_executor::room::PARKED_TOO_LONG;
 use rookery_gossip::MemberState;
 use rookery_ownership::row::Swap;
@@ -27,9 +30,14 @@ use crate::matches::Matches;
 use crate::modules::Purpose;
 use crate::replication::lacks_passwords;
 
-/// How often the list is read while matches are parked, and while this node cannot resume those that it has tried.
+/// How often the list is read while matches are parked.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-const TRY_AGAIN_EVERY: Duration = Duration::from_secs(5);
+
+/// The pauses between two tries of matches that no node resumes. Each try reads their images.
+const TRY_AGAIN: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(60));
+
+/// A match's clock runs from when it is rebuilt. If its claim takes longer than this, it is rebuilt again.
+const CLAIMED_WITHIN: Duration = Duration::from_secs(2);
 
 const READY_POLL: Duration = Duration::from_millis(25);
 
@@ -53,6 +61,7 @@ const AWAITED_MAX: usize = 1_024;
 pub async fn resume_parked(matches: Arc<Matches>) {
     shortfall::report(&matches.context);
     let (store, mut last_change) = (matches.context.store(), (0, Instant::now()));
+    let (mut try_again, mut next_try) = (TRY_AGAIN, Instant::now());
     while !matches.member.draining().is_ordered() {
         // The store reports its own outages.
         let entries = retry::until_answered(|| list(&matches), |_| {})
@@ -62,15 +71,21 @@ pub async fn resume_parked(matches: Arc<Matches>) {
         matches.context.metrics().matches_parked.set(current.len() as i64);
         if last_change.0 != current.len() {
             last_change = (current.len(), Instant::now());
+            (try_again, next_try) = (TRY_AGAIN, Instant::now());
         }
         if current.is_empty() {
             discard(&matches, &void).await;
             store.until_sign(Sign::Parked, LOOK_EVERY, |pulse| pulse.mark > 0).await;
+        } else if Instant::now() < next_try {
+            sleep(STALLED_AFTER).await;
         } else if may_resume(&matches) {
             let is_stalled = last_change.1.elapsed() >= STALLED_AFTER;
             if resume_share(&matches, Queue::new(current), is_stalled).await == 0 {
                 discard(&matches, &void).await;
-                sleep(if is_stalled { TRY_AGAIN_EVERY } else { LOOK_EVERY }).await;
+                if is_stalled {
+                    next_try = Instant::now() + try_again.next(rand::random());
+                }
+                sleep(LOOK_EVERY).await;
             }
         } else {
             await_readiness(&matches).await;
@@ -186,7 +201,7 @@ async fn resume_share(matches: &Arc<Matches>, mut queue: Queue, takes_all: bool)
             if batch.own.is_empty() {
                 break;
             }
-            batches.spawn(resume_batch(Arc::clone(matches), batch.own));
+            batches.spawn(resume_batch(Arc::clone(matches), batch.own, takes_all));
         }
         match batches.join_next().await {
             Some(Ok(Ok(count))) => resumed += count,
@@ -212,18 +227,24 @@ async fn resume_share(matches: &Arc<Matches>, mut queue: Queue, takes_all: bool)
 struct Claim {
     id: MatchId,
     swap: Swap<rookery_protocol::NodeLife>,
-    is_expired: bool,
+    parked: ParkedImage,
+    module: Module,
+    rebuilt_at: Instant,
     /// The inputs of a match that is on its thread, or why its image is of no use.
     rebuilt: Result<Vec<UpBody>, Refusal>,
 }
 
-async fn resume_batch(matches: Arc<Matches>, ids: Vec<MatchId>) -> Result<usize, StoreError> {
+async fn resume_batch(matches: Arc<Matches>, ids: Vec<MatchId>, is_stalled: bool) -> Result<usize, StoreError> {
     let store = matches.context.store();
     let images = store.read_parked(&ids).await?;
-    let prepared = join_all(Vec::from_iter(
-        images.into_iter().map(|parked| prepare(&matches, parked)),
-    ))
-    .await;
+    let mut modules = BTreeMap::new();
+    for digest in BTreeSet::from_iter(images.iter().map(|parked| parked.row.digest)) {
+        modules.insert(digest, matches.modules.load(digest, Purpose::RunningMatch).await);
+    }
+    let preparing = images
+        .into_iter()
+        .map(|parked| prepare(&matches, modules[&parked.row.digest].clone(), parked, is_stalled));
+    let prepared = join_all(Vec::from_iter(preparing)).await;
     if let Some(refusal) = prepared.iter().find_map(|claim| claim.as_ref().err()) {
         tracing::warn!(%refusal, "matches stay parked");
     }
@@ -251,43 +272,57 @@ async fn resume_batch(matches: Arc<Matches>, ids: Vec<MatchId>) -> Result<usize,
 
 /// # Errors
 /// Why this node cannot run the match now.
-async fn prepare(matches: &Matches, parked: ParkedImage) -> Result<Claim, Refusal> {
-    let (row, context) = (&parked.row, &matches.context);
-    let is_expired = !row.is_saved() && Duration::from_millis(parked.age_ms) >= context.config().matches.parked_for;
-    let from = row.configuration.clone();
+async fn prepare(
+    matches: &Matches,
+    module: Result<Module, Refusal>,
+    parked: ParkedImage,
+    is_stalled: bool,
+) -> Result<Claim, Refusal> {
+    let (row, from) = (&parked.row, parked.row.configuration.clone());
     let to = Configuration {
         epoch: from.epoch + 1,
-        owner: context.local().clone(),
+        owner: matches.context.local().clone(),
         backup: None,
     };
     let ours = MatchRow {
         configuration: to.clone(),
         ..row.clone()
     };
-    let module = match matches.modules.load(row.digest, Purpose::RunningMatch).await {
-        Ok(module) => module,
-        // Another node may load it, or this one once an operator has signed it or corrected a setting.
-        Err(refusal) => {
-            if is_expired
-                && refusal.code != ErrorCode::Unavailable
-                && let Ok(true) = matches
-                    .end_parked(row, FinalStatus::Failed, Some(PARKED_TOO_LONG.into()))
-                    .await
-            {
-                context.metrics().count_parkings(ParkingOutcome::Expired, 1);
+    let refusal = match module {
+        Ok(module) => match put_on_thread(matches, &ours, module.clone(), &parked).await {
+            Err(no_room) if no_room.code == ErrorCode::Unavailable => no_room,
+            rebuilt => {
+                return Ok(Claim {
+                    id: row.id,
+                    swap: Swap { from, to },
+                    parked,
+                    module,
+                    rebuilt_at: Instant::now(),
+                    rebuilt,
+                });
             }
-            return Err(refusal);
-        }
+        },
+        Err(no_store) if no_store.code == ErrorCode::Unavailable => return Err(no_store),
+        // Another node may load it, or this one once an operator has signed it or corrected a setting.
+        Err(refusal) => refusal,
     };
-    match put_on_thread(matches, &ours, module, &parked).await {
-        Err(refusal) if refusal.code == ErrorCode::Unavailable => Err(refusal),
-        rebuilt => Ok(Claim {
-            id: row.id,
-            swap: Swap { from, to },
-            is_expired,
-            rebuilt,
-        }),
+    if is_stalled
+        && is_expired(matches, &parked)
+        && let Ok(true) = matches
+            .end_parked(row, FinalStatus::Failed, Some(PARKED_TOO_LONG.into()))
+            .await
+    {
+        tracing::warn!(target = %row.id, %refusal, "a match was parked for too long, and ends without its last call");
+        matches.context.metrics().count_parkings(ParkingOutcome::Expired, 1);
     }
+    Err(refusal)
+}
+
+/// A node that does not park still resumes what others have parked.
+fn is_expired(matches: &Matches, parked: &ParkedImage) -> bool {
+    let bound = Some(matches.context.config().matches.parked_for).filter(|bound| !bound.is_zero());
+    let bound = bound.unwrap_or_else(|| MatchesSection::default().parked_for);
+    !parked.row.is_saved() && Duration::from_millis(parked.age_ms) >= bound
 }
 
 /// Returns the inputs that were parked with the match.
@@ -327,18 +362,29 @@ async fn put_on_thread(
     Ok(inputs)
 }
 
-async fn release(matches: &Arc<Matches>, row: &MatchRow, claim: Claim) {
+async fn release(matches: &Arc<Matches>, row: &MatchRow, mut claim: Claim) {
+    if claim.rebuilt.is_ok() && claim.rebuilt_at.elapsed() > CLAIMED_WITHIN {
+        matches.executor.drop_match(row.id, row.configuration.epoch);
+        loop {
+            claim.rebuilt = put_on_thread(matches, row, claim.module.clone(), &claim.parked).await;
+            match &claim.rebuilt {
+                Err(no_room) if no_room.code == ErrorCode::Unavailable => sleep(LOOK_EVERY).await,
+                Ok(_) | Err(_) => break,
+            }
+        }
+    }
+    let is_expired = is_expired(matches, &claim.parked);
     let metrics = matches.context.metrics();
     metrics.matches_parked.dec();
     match claim.rebuilt {
         Ok(inputs) => {
-            if claim.is_expired {
+            if is_expired {
                 tracing::warn!(target = %row.id, "a match is ended: it was parked for longer than matches.parked_for");
                 metrics.count_parkings(ParkingOutcome::Expired, 1);
             } else {
                 metrics.count_parkings(ParkingOutcome::Resumed, 1);
             }
-            matches.executor.release_parked(row.id, inputs, claim.is_expired);
+            matches.executor.release_parked(row.id, inputs, is_expired);
             matches.release_arrived(row, Vec::new(), None).await;
         }
         Err(refusal) => {

@@ -8,14 +8,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use rookery_base::backoff::Backoff;
 use rookery_base::metrics::ParkingOutcome;
 use rookery_boxed::boxed;
+use rookery_cluster::retry;
 use rookery_executor::executor::{Listing, SuspendedMatch};
 use rookery_executor::room::NOT_PARKED;
 use rookery_gossip::MemberState;
 use rookery_protocol::MatchId;
 use rookery_store::{Configuration, Parking, StoreError};
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -28,6 +31,9 @@ use crate::takeover::{hand_back_around, last_saves};
 
 /// The last quarter of the time, and at most this much, is left to the writes under way and to last calls.
 const RESERVE_MAX: Duration = Duration::from_millis(2_500);
+
+/// The other batches wait for their turn here and not in the store, so that it is known which were never sent.
+const SENT_AT_ONCE: usize = 2;
 
 /// Both databases refuse a value of 1 GB.
 const IMAGE_BYTES_MAX: u64 = 512 << 20;
@@ -188,6 +194,7 @@ impl Stop {
 
     async fn park_these(&mut self, mut found: std::vec::IntoIter<(MatchId, u32)>) {
         let (mut writing, mut logged) = (JoinSet::new(), Instant::now());
+        let turns = Arc::new(Semaphore::new(SENT_AT_ONCE));
         loop {
             while writing.len() < BATCHES_MAX {
                 let batch = self.take_batch(&mut found).await;
@@ -195,7 +202,12 @@ impl Stop {
                     break;
                 }
                 self.in_doubt.extend(batch.iter().map(|(id, ..)| *id));
-                writing.spawn(write(Arc::clone(&self.matches), batch, self.writes_until));
+                writing.spawn(write(
+                    Arc::clone(&self.matches),
+                    batch,
+                    Arc::clone(&turns),
+                    self.writes_until,
+                ));
             }
             let Some(written) = writing.join_next().await else {
                 return;
@@ -208,7 +220,7 @@ impl Stop {
                         self.matches.context.metrics().count_parkings(ParkingOutcome::Parked, 1);
                         self.matches.executor.drop_match(id, epoch);
                     }
-                    Written::Outdated => self.matches.check_ownership(id),
+                    Written::Outdated => {}
                     Written::Refused => _ = self.refused.insert(id),
                 }
             }
@@ -280,8 +292,13 @@ impl Stop {
     }
 }
 
-/// Writes one batch, and returns when its outcome is known.
-async fn write(matches: Arc<Matches>, batch: Vec<Taken>, until: Instant) -> Vec<(MatchId, Written)> {
+/// Writes one batch, and returns the matches whose outcome is known.
+async fn write(
+    matches: Arc<Matches>,
+    batch: Vec<Taken>,
+    turns: Arc<Semaphore>,
+    until: Instant,
+) -> Vec<(MatchId, Written)> {
     let (store, owner) = (matches.context.store(), matches.context.local().clone());
     let region = matches.member.region_of(&owner.name);
     let encode = move |(id, players, taken): Taken| Parking {
@@ -297,20 +314,15 @@ async fn write(matches: Arc<Matches>, batch: Vec<Taken>, until: Instant) -> Vec<
     let encoding = tokio::task::spawn_blocking(move || Vec::from_iter(batch.into_iter().map(encode)));
     // It fails only when the runtime shuts down.
     let batch = encoding.await.unwrap_or_default();
-    let (ids, mut retry) = (Vec::from_iter(batch.iter().map(|parking| parking.id)), RETRY);
-    loop {
+    let _turn = timeout_at(until, turns.acquire()).await;
+    let (mut retry, mut may_be_written) = (RETRY, false);
+    while may_be_written || Instant::now() < until {
         let error = match store.park_matches(&batch, region.clone()).await {
             Ok(parked) => {
-                let outcome = |parking: &Parking| match parked.contains(&parking.id) {
-                    true => (
-                        parking.id,
-                        Written::Parked {
-                            epoch: parking.from.epoch,
-                        },
-                    ),
-                    false => (parking.id, Written::Outdated),
-                };
-                return batch.iter().map(outcome).collect();
+                let outcomes = batch
+                    .iter()
+                    .map(|parking| outcome(&matches, parking, parked.contains(&parking.id)));
+                return join_all(Vec::from_iter(outcomes)).await.into_iter().flatten().collect();
             }
             Err(error) => error,
         };
@@ -319,14 +331,30 @@ async fn write(matches: Arc<Matches>, batch: Vec<Taken>, until: Instant) -> Vec<
             error = &error as &dyn std::error::Error,
             "the store did not take parked matches"
         );
-        if (error.is_lasting() || Instant::now() >= until)
-            && let Ok(rows) = store.read_matches(&ids).await
-            && rows
-                .values()
-                .all(|row| row.configuration.owner == *matches.context.local())
-        {
-            return ids.into_iter().map(|id| (id, Written::Refused)).collect();
+        may_be_written |= !matches!(
+            error,
+            StoreError::Statement { .. } | StoreError::Collision { .. } | StoreError::Busy
+        );
+        if error.is_lasting() && !may_be_written {
+            break;
         }
         retry.pause().await;
     }
+    batch.iter().map(|parking| (parking.id, Written::Refused)).collect()
+}
+
+async fn outcome(matches: &Matches, parking: &Parking, is_parked: bool) -> Option<(MatchId, Written)> {
+    if is_parked {
+        return Some((
+            parking.id,
+            Written::Parked {
+                epoch: parking.from.epoch,
+            },
+        ));
+    }
+    // An earlier attempt may have parked it, and another node have resumed it since.
+    retry::until_answered(|| matches.drop_if_lost(parking.id), |_| {})
+        .await
+        .ok()?;
+    Some((parking.id, Written::Outdated))
 }
