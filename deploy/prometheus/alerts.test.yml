@@ -212,6 +212,18 @@ tests:
             exp_annotations:
               summary: "2 stored matches of a are not being saved"
               action: "`rookery status` says which, and why."
+  - name: matches that stay parked
+    interval: 10s
+    input_series:
+      - {series: 'rookery_matches_parked{job="rookery",instance="a"}', values: "500 2x19"}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: RookeryMatchesStayParked
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery}
+            exp_annotations:
+              summary: "2 parked matches are not resumed"
+              action: "The nodes' logs say why `matches stay parked`."
   - name: a node whose content stands still
     interval: 10s
     input_series:

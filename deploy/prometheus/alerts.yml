@@ -136,6 +136,14 @@ groups:
         annotations:
           summary: "{{ $value }} stored matches of {{ $labels.instance }} are not being saved"
           action: "`rookery status` says which, and why."
+      - alert: RookeryMatchesStayParked
+        expr: max by (job) (rookery_matches_parked) > 0
+        for: 2m
+        labels:
+          severity: warn
+        annotations:
+          summary: "{{ $value }} parked matches are not resumed"
+          action: "The nodes' logs say why `matches stay parked`."
       - alert: RookeryCutOff
         expr: rookery_cut_off == 1
         for: 30s
