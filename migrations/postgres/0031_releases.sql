@@ -10,7 +10,9 @@ create table release_state (
     -- The highest number so far.
     last      bigint not null,
     -- What all chunks cost.
-    bytes     bigint not null
+    bytes     bigint not null,
+    -- The modules of which clients create no matches, as a JSON array. A module outlives its release, and so does this rule.
+    guarded   text
 );
 
 insert into release_state (one, mark, activated, last, bytes) values (1, 0, 0, 0, 0);

@@ -13,6 +13,7 @@ use rookery_hosting::modules::{Checked, OlderNodes, Publication, refusal_of_boar
 use rookery_protocol::Digest;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_store::releases::{Activation, ActivationRefusal, ReleaseRow};
+use tokio_util::sync::CancellationToken;
 
 use crate::catalog::{Catalog, signatures_of};
 use crate::chunks;
@@ -32,17 +33,24 @@ enum Order<'a> {
 #[boxed]
 impl Deployer {
     /// Activates a release whose chunks are uploaded. After any error but `unavailable` nothing has changed.
-    pub async fn deploy(&self, request: DeployRequest, author: &str) -> Result<Activated, Refusal> {
+    pub async fn deploy(
+        &self,
+        request: DeployRequest,
+        author: &str,
+        hung_up: &CancellationToken,
+    ) -> Result<Activated, Refusal> {
         let candidate = self.admit(request.manifest, request.signatures).await;
         let candidate = candidate.inspect_err(|refusal| self.count(refusal))?;
-        let done = self.carry_out(&request.id, Order::Deploy { candidate, author }).await;
+        let done = self
+            .carry_out(&request.id, Order::Deploy { candidate, author }, hung_up)
+            .await;
         done.inspect_err(|refusal| self.count(refusal))
     }
 
     /// Activates the release before the active one. After any error but `unavailable` nothing has changed.
-    pub async fn roll_back(&self, request: ReleaseRollback) -> Result<Activated, Refusal> {
+    pub async fn roll_back(&self, request: ReleaseRollback, hung_up: &CancellationToken) -> Result<Activated, Refusal> {
         let done = self
-            .carry_out(&request.id, Order::RollBack { from: request.from })
+            .carry_out(&request.id, Order::RollBack { from: request.from }, hung_up)
             .await;
         done.inspect_err(|refusal| self.count(refusal))
     }
@@ -61,7 +69,7 @@ impl Deployer {
         Ok(checked)
     }
 
-    async fn carry_out(&self, id: &str, order: Order<'_>) -> Result<Activated, Refusal> {
+    async fn carry_out(&self, id: &str, order: Order<'_>, hung_up: &CancellationToken) -> Result<Activated, Refusal> {
         if !(8..=64).contains(&id.len()) || !id.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c)) {
             return Err(Refusal::new(
                 ErrorCode::BadMessage,
@@ -73,7 +81,7 @@ impl Deployer {
             let catalog = self.releases.read().await?;
             let done = match self.earlier_outcome(id, &order).await? {
                 Some(outcome) => Some(outcome),
-                None => self.activate(id, &order, &catalog).await?,
+                None => self.activate(id, &order, &catalog, hung_up).await?,
             };
             if let Some(mut outcome) = done {
                 outcome.warnings.extend(self.nodes.load().await);
@@ -103,7 +111,13 @@ impl Deployer {
     }
 
     /// Returns none if the releases are no longer those of the catalog.
-    async fn activate(&self, id: &str, order: &Order<'_>, catalog: &Catalog) -> Result<Option<Activated>, Refusal> {
+    async fn activate(
+        &self,
+        id: &str,
+        order: &Order<'_>,
+        catalog: &Catalog,
+        hung_up: &CancellationToken,
+    ) -> Result<Option<Activated>, Refusal> {
         self.nodes.check_versions()?;
         let (row, release) = order.target(catalog)?;
         let mut outcome = Activated {
@@ -134,8 +148,15 @@ impl Deployer {
             release: row,
             chunks,
             modules,
+            guarded: catalog.guarded_under(&release),
             names_max: self.context.config().limits.modules,
         };
+        if hung_up.is_cancelled() {
+            return Err(Refusal::new(
+                ErrorCode::Aborted,
+                "the caller has hung up before the activation",
+            ));
+        }
         if !self.commit(&activation).await? {
             return Ok(None);
         }

@@ -1,6 +1,7 @@
 //! One reading of all stored releases with their manifests, also of those that this node refuses to serve.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
@@ -83,6 +84,20 @@ impl Catalog {
             active: self.active().and_then(served),
             earlier: earlier.into_iter().filter_map(served).collect(),
         }
+    }
+
+    /// The modules of which clients create no matches once `next` is active. A module that a release has dropped stays published, so
+    /// it keeps `create = "server"` until a release has it again.
+    pub(crate) fn guarded_under(&self, next: &Release) -> BTreeSet<String> {
+        let mut guarded = self.state.guarded.clone();
+        guarded.retain(|name| !next.manifest.modules.contains_key(name));
+        if let Some(Ok(active)) = self.active().map(|entry| &entry.verdict) {
+            // The key of a module that was published by hand goes with its release.
+            guarded.retain(|name| {
+                active.manifest.modules.contains_key(name) || !active.settings.created_by_server.contains(name)
+            });
+        }
+        &guarded | &next.settings.created_by_server
     }
 
     /// The entry whose verdict holds for this row too.

@@ -109,8 +109,8 @@ pub(crate) fn not_stored() -> Refusal {
 
 pub(crate) fn storage_full(bytes_max: u64) -> Refusal {
     let message = format!(
-        "the releases would take more than {bytes_max} bytes (releases.storage): raise the limit, or lower releases.keep and \
-         releases.keep_for"
+        "the releases would take more than {bytes_max} bytes (releases.storage): remove old ones with \
+         `rookery deploy --remove NUMBER`, or raise the limit"
     );
     Refusal::new(ErrorCode::StorageTooLarge, message).with("limit", bytes_max)
 }

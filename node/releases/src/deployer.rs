@@ -96,7 +96,7 @@ impl Deployer {
         let missing = chunks::missing(self.context.store(), wanted).await?;
         let cost: u64 = missing.values().map(|len| len + CHUNK_OVERHEAD).sum();
         if cost > self.bytes_max().saturating_sub(catalog.state.bytes) {
-            sweep::sweep(&self.context, &self.releases).await?;
+            sweep::sweep(&self.context, &self.releases, sweep::GRACE_WHEN_FULL).await?;
             if self.releases.read().await?.state.bytes + cost > self.bytes_max() {
                 return Err(chunks::storage_full(self.bytes_max()));
             }

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rookery_boxed::boxed;
 use rookery_cluster::context::{GameSettingsSource, NodeContext};
+use rookery_config::GameSettings;
 use rookery_config::signature::Keys;
 use rookery_hosting::modules::Modules;
 use rookery_protocol::Digest;
@@ -75,7 +76,7 @@ impl Releases {
 
     /// Waits for a reading that begins from now on, which callers share. Returns false if the store has not answered.
     pub async fn refresh(&self) -> bool {
-        Arc::clone(&self.0).catch_up().await
+        self.0.next_reading().await
     }
 
     /// Reads a chunk from the store and checks its hash.
@@ -125,14 +126,20 @@ impl Releases {
     fn put_in_force(&self, catalog: &Catalog) {
         let Inner { context, modules, .. } = &*self.0;
         let gauge = &context.metrics().release_active;
+        let apply = |settings: &GameSettings| {
+            let mut settings = settings.clone();
+            settings.created_by_server.extend(catalog.state.guarded.iter().cloned());
+            context.set_game_settings(settings);
+        };
         match catalog.active().map(|entry| &entry.verdict) {
             None => {
-                context.set_game_settings(Default::default());
+                apply(&GameSettings::default());
                 gauge.set(0);
             }
-            // The settings stay: taking them away would end tickets and zones.
+            // The node keeps the settings that it has. The release's modules may still run here, so they stay guarded.
             Some(Err(refusal)) => {
                 tracing::error!(why = ?refusal.message, "the active release is refused");
+                apply(&context.game_settings());
                 gauge.set(-1);
             }
             Some(Ok(release)) => {
@@ -140,7 +147,7 @@ impl Releases {
                     modules.forget(name);
                     modules.serve_newest(name);
                 }
-                context.set_game_settings((*release.settings).clone());
+                apply(&release.settings);
                 gauge.set(release.number as i64);
                 tracing::info!(number = release.number, digest = %release.digest, "a release is active");
                 for remark in self.remarks(catalog) {
@@ -189,16 +196,25 @@ impl Releases {
     }
 }
 
+impl Inner {
+    async fn next_reading(&self) -> bool {
+        if !*self.context.store().up().borrow() {
+            return false;
+        }
+        let (asked, mut tried) = (Some(Instant::now()), self.tried.subscribe());
+        self.wanted.notify_one();
+        let read = timeout(REFRESH_WITHIN, tried.wait_for(|(began, _)| *began >= asked)).await;
+        matches!(read, Ok(Ok(tried)) if tried.1)
+    }
+}
+
 impl GameSettingsSource for Inner {
+    /// A node that refuses the active release does not know its settings, and must not take its queues for removed.
     fn catch_up(self: Arc<Self>) -> BoxFuture<'static, bool> {
         Box::pin(async move {
-            if !*self.context.store().up().borrow() {
-                return false;
-            }
-            let (asked, mut tried) = (Some(Instant::now()), self.tried.subscribe());
-            self.wanted.notify_one();
-            let read = timeout(REFRESH_WITHIN, tried.wait_for(|(began, _)| *began >= asked)).await;
-            matches!(read, Ok(Ok(tried)) if tried.1)
+            let is_current = self.next_reading().await;
+            let catalog = Arc::clone(&self.catalog.borrow());
+            is_current && catalog.active().is_none_or(|entry| entry.verdict.is_ok())
         })
     }
 }

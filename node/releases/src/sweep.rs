@@ -23,29 +23,34 @@ const SWEEP_EVERY: Duration = Duration::from_secs(3_600);
 /// The least time that a deploy has between its plan and its activation.
 const UPLOAD_WITHIN: Duration = Duration::from_secs(3_600);
 
+/// The grace of unused chunks while the storage is full. A deploy that loses some uploads them again.
+pub(crate) const GRACE_WHEN_FULL: Duration = Duration::from_secs(60);
+
 /// What one transaction removes.
 const RELEASES_AT_ONCE: usize = 4;
 const BYTES_AT_ONCE: u64 = 4 << 20;
 
 /// Sweeps when it is `due` and in this node's turns, until the node stops.
 pub(crate) async fn run(context: Arc<NodeContext>, releases: Releases, due: Arc<Notify>) {
+    let grace = context.config().releases.keep_for.max(UPLOAD_WITHIN);
     let mut turns = Turns::new(SWEEP_EVERY);
     loop {
         let is_due = tokio::time::timeout(SWEEP_EVERY / 4, due.notified()).await.is_ok();
         if (is_due || turns.take(&context))
-            && let Err(refusal) = sweep(&context, &releases).await
+            && let Err(refusal) = sweep(&context, &releases, grace).await
         {
             tracing::warn!(%refusal, "old releases stay until the next sweep");
         }
     }
 }
 
-pub(crate) async fn sweep(context: &NodeContext, releases: &Releases) -> Result<(), Refusal> {
+/// An unused chunk stays if a deploy has wanted it within `grace`.
+pub(crate) async fn sweep(context: &NodeContext, releases: &Releases, grace: Duration) -> Result<(), Refusal> {
     loop {
         let catalog = releases.read().await?;
         let mut expired = retention::expired(&catalog.state, &context.config().releases);
         if expired.is_empty() {
-            return remove_unused(context, &catalog)
+            return remove_unused(context, &catalog, grace)
                 .await
                 .map_err(|error| unavailable(&error));
         }
@@ -57,7 +62,7 @@ pub(crate) async fn sweep(context: &NodeContext, releases: &Releases) -> Result<
     }
 }
 
-async fn remove_unused(context: &NodeContext, catalog: &Arc<Catalog>) -> Result<(), StoreError> {
+async fn remove_unused(context: &NodeContext, catalog: &Arc<Catalog>, grace: Duration) -> Result<(), StoreError> {
     let (store, state) = (context.store(), &catalog.state);
     let shared = Arc::clone(catalog);
     let Ok(Some(chunks)) = tokio::task::spawn_blocking(move || chunks_in_use(&shared)).await else {
@@ -70,7 +75,6 @@ async fn remove_unused(context: &NodeContext, catalog: &Arc<Catalog>) -> Result<
             return Ok(());
         }
     }
-    let grace = context.config().releases.keep_for.max(UPLOAD_WITHIN);
     let since_ms = u128::from(state.now_ms).saturating_sub(grace.as_millis()) as u64;
     let mut after = None;
     loop {

@@ -54,7 +54,7 @@ pub struct PlanRequest {
 pub struct Plan {
     /// The number of the active release.
     pub active: Option<u64>,
-    /// The chunks to upload. The others stay stored for an hour at least.
+    /// The chunks to upload. The others stay stored for an hour at least, unless the storage is full.
     pub missing: Vec<Digest>,
     pub changes: Changes,
 }

@@ -55,7 +55,7 @@ macro_rules! pulse {
                      union all select max(erased_at) from erased_players where cause <> 'expiry') as changes"
             ),
             sign!(2048, "renames", "select max(renamed_at) from players where renamed_at is not null"),
-            sign!(65536, "acme", "select sum(revision + 1) from acme_state"),
+            sign!(4096, "acme", "select sum(revision + 1) from acme_state"),
             sign!(4, "operators", "select sum(created_at + 1) from operator_tokens"),
             sign!(8, "publications", "select sum(published_at + 1) from module_heads"),
             sign!(
@@ -63,8 +63,8 @@ macro_rules! pulse {
                 "schedules",
                 "select sum(published_at + 1) + (select coalesce(sum(done_until + 1), 0) from schedules) from module_heads"
             ),
-            sign!(65536, "parked", "select 1 from parked order by match_id limit 1"),
-            sign!(65536, "releases", "select mark from release_state"),
+            sign!(8192, "parked", "select 1 from parked order by match_id limit 1"),
+            sign!(16384, "releases", "select mark from release_state"),
             sign!(32, "content", "select last from content_state"),
             sign!(
                 64,

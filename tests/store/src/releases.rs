@@ -68,6 +68,7 @@ async fn next(store: &Store, fill: u8) -> Activation {
             replaced_at: None,
         },
         chunks: BTreeSet::new(),
+        guarded: BTreeSet::new(),
         modules: vec![module("duel", fill)],
         names_max: 1,
     }

@@ -9,6 +9,8 @@ use ring::signature::{Ed25519KeyPair, KeyPair};
 use rookery_tests::harness::placed::metric_becomes;
 use rookery_tests::harness::{Encoding, NodeProcess, SqlConnection, TestCluster, bundled, eventually, witness};
 use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 
 use self::project::{MODULE, Project, accepted, new_id, sha256};
 
@@ -267,4 +269,62 @@ async fn the_routes_of_releases_upgrade_only_its_own_matches_and_only_to_its_ver
         node.ops().get(&format!("/v1/releases/matches/{own}")).await.1["digest"],
         new
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_module_stays_closed_to_clients_when_its_release_is_refused_or_gone() {
+    let mut cluster = TestCluster::start(1).await;
+    let mut closed = Project::game(1);
+    closed.settings += &format!("[modules.{MODULE}]\ncreate = 'server'");
+    closed.deploy(cluster.node(0)).await;
+    cluster.node_mut(0).kill();
+    let mut sql = SqlConnection::open(cluster.store_url()).await;
+    sql.run("update releases set manifest = '[]'").await;
+    cluster.restart(0).await;
+    let (node, ana) = (cluster.node(0), cluster.node(0).guest(Encoding::Json).await);
+    let refusal = async || ana.create_with(json!({"module": MODULE})).await.unwrap_err().code;
+    assert_eq!(refusal().await, "forbidden");
+    assert_eq!(
+        ana.ask("queue.join", json!({"queue": "q1"})).await.unwrap_err().code,
+        "unavailable"
+    );
+    for project in [Project::page(1), closed, Project::page(2), Project::page(3)] {
+        project.deploy(node).await;
+        assert_eq!(refusal().await, "forbidden");
+    }
+    Project::game(1).deploy(node).await;
+    ana.create(MODULE).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_caller_who_hangs_up_before_the_transaction_deploys_nothing() {
+    let cluster = TestCluster::builder(1).postgres().start().await;
+    let body = Project::game(1).upload(cluster.node(0), None).await.to_string();
+    let mut sql = SqlConnection::open(cluster.store_url()).await;
+    sql.run("begin; lock table release_chunks in exclusive mode").await;
+    let mut stream = TcpStream::connect(cluster.node(0).ops_address()).await.unwrap();
+    let request = format!("POST {DEPLOY} HTTP/1.1\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+    stream.write_all(request.as_bytes()).await.unwrap();
+    let entries = |column: &str| format!("select count({column}) from audit where route = '{DEPLOY}'");
+    eventually("it has begun", async || sql.number(&entries("id")).await == 1).await;
+    stream.shutdown().await.unwrap();
+    let _ = stream.read_to_end(&mut Vec::new()).await;
+    sql.run("rollback").await;
+    eventually("it has ended", async || sql.number(&entries("status")).await == 1).await;
+    assert_eq!(sql.number("select count(*) from releases").await, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_storage_gives_up_the_chunks_that_no_release_has() {
+    let cluster = TestCluster::builder(1).set("releases.storage", "100KiB").start().await;
+    let film = |fill: u8| Project {
+        files: [("film", vec![fill; 60_000])].into(),
+        ..Project::default()
+    };
+    film(1).upload(cluster.node(0), None).await;
+    let mut sql = SqlConnection::open(cluster.store_url()).await;
+    sql.run("update release_chunks set wanted_at = wanted_at - 120000")
+        .await;
+    film(2).deploy(cluster.node(0)).await;
 }

@@ -10,6 +10,7 @@ use axum::http::Method;
 use axum::routing::{MethodFilter, MethodRouter, on};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
+use tokio_util::sync::CancellationToken;
 
 pub(super) const JSON: &str = "application/json";
 pub(super) const BYTES: &str = "application/octet-stream";
@@ -88,6 +89,10 @@ impl From<Class> for Need {
 /// The name of the operator who made a request. Handlers take it as an `Extension`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Author(pub(super) Arc<str>);
+
+/// Cancelled when the caller of an audited request hangs up, which does not stop its handler. Handlers take it as an `Extension`.
+#[derive(Debug, Clone, Default)]
+pub(super) struct HungUp(pub(super) CancellationToken);
 
 /// The answer `{}`.
 #[derive(Debug, Clone, Copy, Serialize, JsonSchema)]

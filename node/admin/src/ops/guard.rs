@@ -14,7 +14,7 @@ use rookery_protocol::error::Refusal;
 use rookery_store::AuditRow;
 
 use super::access::{Access, Caller, Denial};
-use super::api::{Api, Author, Content, Need, Route};
+use super::api::{Api, Author, Content, HungUp, Need, Route};
 use super::entry::{self, Description};
 use super::failure::{Failure, method_not_allowed};
 use crate::audit::Audit;
@@ -134,7 +134,7 @@ async fn admit(
         };
     };
 
-    let (head, mut body) = request.into_parts();
+    let (mut head, mut body) = request.into_parts();
     let mut json = Bytes::new();
     if let Some(Content::Json(_)) = route.body {
         match Bytes::from_request(Request::from_parts(head.clone(), body), &()).await {
@@ -159,6 +159,9 @@ async fn admit(
         return response;
     }
 
+    let hung_up = HungUp::default();
+    let _connected = hung_up.0.clone().drop_guard();
+    head.extensions.insert(hung_up);
     // A task of its own, so that a caller who hangs up stops neither the action nor its entry. The handler's timeouts end it.
     let noted = route.noted_of_answer;
     let carried_out = tokio::spawn(async move {

@@ -16,7 +16,7 @@ use rookery_releases::wire::{
 };
 use serde::de::DeserializeOwned;
 
-use super::api::{Api, Author, BYTES, Class, Done, Route};
+use super::api::{Api, Author, BYTES, Class, Done, HungUp, Route};
 use super::failure::{Answer, Failure};
 use super::operations::Operations;
 use super::request::{Node, read};
@@ -98,15 +98,22 @@ async fn upload<O: Operations>(State(node): Node<O>, request: Request) -> Answer
 async fn deploy<O: Operations>(
     State(node): Node<O>,
     Extension(Author(author)): Extension<Author>,
+    hung_up: Option<Extension<HungUp>>,
     body: Result<Bytes, BytesRejection>,
 ) -> Answer<Activated> {
     let request = read_large(body).await?;
-    Ok(Json(node.deployer()?.deploy(request, &author).await?))
+    let Extension(HungUp(hung_up)) = hung_up.unwrap_or_default();
+    Ok(Json(node.deployer()?.deploy(request, &author, &hung_up).await?))
 }
 
-async fn roll_back<O: Operations>(State(node): Node<O>, body: Result<Bytes, BytesRejection>) -> Answer<Activated> {
+async fn roll_back<O: Operations>(
+    State(node): Node<O>,
+    hung_up: Option<Extension<HungUp>>,
+    body: Result<Bytes, BytesRejection>,
+) -> Answer<Activated> {
     let request = read(body)?;
-    Ok(Json(node.deployer()?.roll_back(request).await?))
+    let Extension(HungUp(hung_up)) = hung_up.unwrap_or_default();
+    Ok(Json(node.deployer()?.roll_back(request, &hung_up).await?))
 }
 
 async fn remove<O: Operations>(State(node): Node<O>, number: Result<Path<u64>, PathRejection>) -> Answer<Done> {

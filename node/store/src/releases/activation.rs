@@ -25,6 +25,8 @@ pub struct Activation {
     /// The chunks that must be stored.
     pub chunks: BTreeSet<Digest>,
     pub modules: Vec<(NewModule, Definitions)>,
+    /// The modules of which clients create no matches from now on.
+    pub guarded: BTreeSet<String>,
     pub names_max: u32,
 }
 
@@ -55,7 +57,7 @@ const INSERT: Sql = Sql::both(
 );
 
 const SET_ACTIVE: Sql = Sql::both(
-    "update release_state set active = $1, activated = mark, last = case when last < $1 then $1 else last end",
+    "update release_state set active = $1, guarded = $2, activated = mark, last = case when last < $1 then $1 else last end",
 );
 
 const NOTE_REQUEST: Sql = Sql::both(
@@ -136,7 +138,9 @@ async fn activate(
     transaction.change(&REPLACE, args![]).await?;
     transaction.change(&INSERT, columns).await?;
     transaction.change(&RAISE_MARK, args![]).await?;
-    transaction.change(&SET_ACTIVE, args![release.number]).await?;
+    transaction
+        .change(&SET_ACTIVE, args![release.number, Arg::list(&activation.guarded)])
+        .await?;
     transaction.change(&NOTE_REQUEST, request).await?;
     transaction.change(&TRIM_REQUESTS, args![]).await?;
     Ok(Ok(()))

@@ -1,5 +1,7 @@
 //! Reads and locks the state of the releases.
 
+use std::collections::BTreeSet;
+
 use rookery_boxed::boxed;
 use rookery_protocol::Digest;
 use serde::{Deserialize, Serialize};
@@ -19,6 +21,8 @@ pub struct ReleaseState {
     pub last: u64,
     /// What all chunks cost.
     pub bytes: u64,
+    /// The modules of which clients create no matches.
+    pub guarded: BTreeSet<String>,
     pub now_ms: u64,
     /// Beginning with the highest number.
     pub releases: Vec<ReleaseRow>,
@@ -42,7 +46,7 @@ pub struct ReleaseRow {
 }
 
 const READ: Sql = Sql::both(
-    "select s.mark, s.activated, s.active, s.last, s.bytes, (select now_ms from clock) as now_ms,
+    "select s.mark, s.activated, s.active, s.last, s.bytes, coalesce(s.guarded, '[]') as guarded, (select now_ms from clock) as now_ms,
             r.number, r.digest, r.manifest, r.signatures, r.previous, r.author, r.created_at, r.replaced_at
      from release_state s left join releases r on true order by r.number desc",
 );
@@ -70,6 +74,8 @@ impl Store {
             active: first.unsigned_opt("active")?,
             last: first.unsigned("last")?,
             bytes: first.unsigned("bytes")?,
+            guarded: serde_json::from_str(&first.get::<String>("guarded")?)
+                .map_err(|_| StoreError::Damaged { column: "guarded" })?,
             now_ms: first.unsigned("now_ms")?,
             releases: match first.unsigned_opt("number")? {
                 Some(_) => rows.iter().map(release_row).collect::<Result<_, _>>()?,
