@@ -4,7 +4,6 @@
 //! Nothing that an operator grants is among them: no limit, namespace, endpoint, key or secret. No file that a key names is read here.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::path::Path;
 
 use toml::{Table, Value};
@@ -26,6 +25,9 @@ const QUEUES_MAX: usize = 256;
 /// The most zones in all worlds of a release. Each is a match that never ends.
 const ZONES_MAX: usize = 1_024;
 
+/// The most public reads of a release. Each has a cache that anybody can fill.
+const READS_MAX: usize = 64;
+
 const PAGE_FALLBACK: &str = "node.page_fallback";
 
 /// The settings of a game: those of a release, or those in force on a node.
@@ -46,7 +48,7 @@ pub struct SplitSettings {
     /// The text for the release. It has no other keys, and none of the file's comments.
     pub text: String,
     /// The result of parsing `text`.
-    pub settings: GameSettings,
+    settings: GameSettings,
     /// The paths of the other keys, such as `endpoints.studio.url`.
     pub not_shipped: Vec<String>,
 }
@@ -107,6 +109,7 @@ impl GameSettings {
         self.queues.extend(own.queues);
         self.worlds.extend(own.worlds);
         self.reads.extend(own.reads);
+        self.created_by_server = &self.created_by_server - &config.releases.open_modules.0;
         self.created_by_server.extend(own.created_by_server);
         self.page_fallback = own.page_fallback.or(self.page_fallback);
         self
@@ -119,7 +122,11 @@ impl GameSettings {
             SettingChange::Changed(entry) => Some(entry),
             SettingChange::Added(_) | SettingChange::Removed(_) => None,
         });
-        changed.collect()
+        let opened = self.created_by_server.intersection(&config.releases.open_modules.0);
+        opened
+            .map(|name| format!("modules.{name}.create"))
+            .chain(changed)
+            .collect()
     }
 
     /// What differs from earlier settings, in the order of the entries' names.
@@ -134,7 +141,7 @@ impl GameSettings {
         names.into_iter().filter_map(change).collect()
     }
 
-    /// Each key that names a module to run, with its value: a name, or `name@digest`.
+    /// Each key that names a module, with that module: a name, or `name@digest`.
     pub fn modules_used(&self) -> Vec<(String, &str)> {
         let mut used = Vec::new();
         for (name, queue) in &self.queues {
@@ -147,6 +154,9 @@ impl GameSettings {
             for (name, zone) in &rules.zones {
                 used.push((format!("worlds.{world}.zones.{name}"), zone.module.as_str()));
             }
+        }
+        for name in &self.created_by_server {
+            used.push((format!("modules.{name}.create"), name.as_str()));
         }
         used
     }
@@ -163,7 +173,7 @@ impl GameSettings {
     fn split_text(text: &str, source: &Source) -> Result<SplitSettings, Faults> {
         let mut faults = Faults::among(known_keys());
         let raw = Raw::from_text(text, source, &mut faults);
-        let config = Config::read(raw, "", &mut faults).unwrap_or_default();
+        let config = Config::with_defaults(raw, &mut faults);
         rules::check_queues_and_worlds(&config, &mut faults);
         config.reads.check(&mut faults);
         let settings = Self::of(&config);
@@ -185,6 +195,7 @@ impl GameSettings {
         for (key, what, count, most) in [
             ("queues", "queues", self.queues.len(), QUEUES_MAX),
             ("worlds", "zones", zones, ZONES_MAX),
+            ("reads", "reads", self.reads.len(), READS_MAX),
         ] {
             if count > most {
                 faults.rule(key, format!("{count} {what} are more than a release's {most}"));
@@ -198,16 +209,6 @@ impl GameSettings {
         };
         let problem = format!("`{file}` {fault}; give its path within the page's folder, such as index.html");
         faults.rule(PAGE_FALLBACK, problem);
-    }
-}
-
-impl fmt::Display for SettingChange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Added(entry) => write!(f, "{entry} added"),
-            Self::Changed(entry) => write!(f, "{entry} changed"),
-            Self::Removed(entry) => write!(f, "{entry} removed"),
-        }
     }
 }
 

@@ -51,7 +51,7 @@ pub use postgres_hosts::PostgresHosts;
 pub use providers::{Provider, ProviderKind, ProvidersSection, SteamRefusal};
 pub use reads::{PublicRead, ReadsSection};
 pub use record::RecordShare;
-pub use releases::ReleasesSection;
+pub use releases::{OpenModules, ReleasesSection};
 pub use rules::{CONTENT_BYTES_MAX, MODULE_BYTES_MAX, SECRET_BYTES_MIN};
 pub use sections::{
     AdvertiseSection, AuthSection, BackendSection, ClusterSection, Config, DrainSection, LimitsSection, ListenSection,
@@ -138,7 +138,9 @@ impl Config {
     /// Reads the keys. With domains, the listeners that are not set are those of a public server.
     fn with_defaults(mut raw: Raw, faults: &mut Faults) -> Self {
         let decided = acme::Decided::take(&mut raw);
+        let open_modules = OpenModules::stated_in(&mut raw);
         let mut config = Self::read(raw, "", faults).unwrap_or_default();
+        config.releases.open_modules = open_modules;
         if config.tls.acme.is_on() && !decided.client {
             config.listen.client = (Ipv6Addr::UNSPECIFIED, 443).into();
         }
@@ -189,6 +191,7 @@ impl Config {
         {
             listen.entry("datagrams").or_insert("off".into());
         }
+        self.releases.open_modules.hide_defaults(&mut table);
         toml::to_string_pretty(&table).expect("tables of strings, numbers and lists are TOML")
     }
 

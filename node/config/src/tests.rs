@@ -576,6 +576,10 @@ fn what_is_printed_reads_back_as_the_same_configuration() {
         mill = { module = "village", params = { gate = "north", heights = [1, 2.5] } }
         [modules.duel]
         create = "server"
+        [modules.shop]
+        namespace = "duel"
+        [modules.lobby]
+        create = "clients"
     "#;
     let first = load(file, &[], &[("node.name", "a")]).unwrap();
     assert_eq!(first.worlds.by_name["village"].zones["mill"].params["gate"], "north");

@@ -133,14 +133,20 @@ impl Deployer {
             Order::RollBack { .. } => BTreeSet::new(),
         };
         let mut signatures = signatures_of(&row).map(|all| all.modules).unwrap_or_default();
-        let mut modules = Vec::new();
+        let (mut modules, mut seats) = (Vec::new(), BTreeMap::new());
         for change in &outcome.changes.modules {
             let compiled = self.compile(&release, change, signatures.remove(&change.name)).await;
             let (checked, warnings) =
                 compiled.map_err(|refusal| about(&format!("module {:?}", change.name), refusal))?;
             outcome.warnings.extend(warnings);
+            for reference in [change.name.clone(), format!("{}@{}", change.name, change.digest)] {
+                seats.insert(reference, checked.module.manifest().max_players);
+            }
             modules.push((checked.new, checked.declared));
         }
+        outcome
+            .warnings
+            .extend(self.check_queues(order, &release, &seats).await?);
         let activation = Activation {
             mark: catalog.state.mark,
             request: id.into(),
@@ -166,6 +172,38 @@ impl Deployer {
             Order::RollBack { .. } => ReleaseOutcome::RolledBack,
         });
         Ok(Some(outcome))
+    }
+
+    /// Refuses a deploy with a queue that forms larger matches than its module takes. `seats` has the limits of the release's modules.
+    /// A rollback and the node's own queues get warnings, because the caller cannot edit them.
+    async fn check_queues(
+        &self,
+        order: &Order<'_>,
+        release: &Release,
+        seats: &BTreeMap<String, u32>,
+    ) -> Result<Vec<String>, Refusal> {
+        let (config, mut warnings) = (self.context.config(), Vec::new());
+        for (name, queue) in (*release.settings).clone().under(config).queues {
+            let (module, formed) = (queue.module.unwrap_or_default(), queue.max_players);
+            let taken = match seats.get(&module) {
+                Some(taken) => *taken,
+                None => match self.modules.resolve_newest(&module).await {
+                    Ok(published) => published.manifest.max_players,
+                    Err(refusal) if refusal.code == ErrorCode::Unavailable => return Err(refusal),
+                    // A node's own queue may wait for its module.
+                    Err(_) => continue,
+                },
+            };
+            if formed > taken {
+                let message =
+                    format!("queues.{name}.max_players is {formed}, but the module {module:?} takes at most {taken}");
+                if matches!(order, Order::Deploy { .. }) && !config.queues.by_name.contains_key(&name) {
+                    return Err(Refusal::new(ErrorCode::ModuleInvalid, message));
+                }
+                warnings.push(message);
+            }
+        }
+        Ok(warnings)
     }
 
     /// Checks that a release is uploaded, stores its manifest, and returns the chunks of both.

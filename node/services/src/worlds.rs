@@ -164,7 +164,7 @@ impl Worlds {
             let message = format!("world {world} has no zone {zone}");
             return Err(Refusal::new(ErrorCode::WorldNotFound, message));
         }
-        let overview = self.online(world).await?;
+        let overview = self.open(world).await?;
         let seated = self.seats_of(&overview, session.player()).await;
         let present_zone = overview
             .zones
@@ -183,12 +183,11 @@ impl Worlds {
             (None, Some(other)) => other.zone.clone(),
             (None, None) => rules.entry_zone().unwrap_or_default().to_owned(),
         };
-        let match_id = overview
-            .zones
-            .iter()
-            .find(|found| found.zone == zone)
-            .and_then(|found| found.match_id());
-        let Some(match_id) = match_id else {
+        let chosen = overview.zones.iter().find(|found| found.zone == zone);
+        if let Some(why) = chosen.and_then(|found| found.why.as_ref()) {
+            return Err(not_online(world, &format!("zone {zone}: {why}")));
+        }
+        let Some(match_id) = chosen.and_then(|found| found.match_id()) else {
             return Err(not_online(world, "the zone is not there"));
         };
         let hub = Arc::clone(session.hub());
@@ -208,16 +207,19 @@ impl Worlds {
         hub.join(&match_id.to_string(), ask).await
     }
 
-    /// The state of a world that is online. If the cached state says that it is not, it is read again. Zones that a release has just
-    /// added are waited for.
-    async fn online(&self, world: &str) -> Result<WorldOverview, Refusal> {
+    /// The state of a world that may be entered. If the cached state forbids that, it is read again. Zones that a release has just
+    /// added are waited for. If they do not start, the rest of a release's world stays open, since people play there.
+    async fn open(&self, world: &str) -> Result<WorldOverview, Refusal> {
+        let is_of_release = !self.context.config().worlds.by_name.contains_key(world);
         let mut age = CACHED_FOR;
         loop {
+            let is_placing = self.wanted().changed_at.is_some_and(|at| at.elapsed() < PLACED_WITHIN);
             let why = match self.overview(age).await?.iter().find(|found| found.world == world) {
                 Some(found) if found.is_online() => return Ok(found.clone()),
+                Some(found) if is_of_release && !is_placing && found.started_zones_run() => return Ok(found.clone()),
                 found => found.and_then(WorldOverview::why),
             };
-            if self.wanted().changed_at.is_some_and(|at| at.elapsed() < PLACED_WITHIN) {
+            if is_placing {
                 tokio::time::sleep(LOOK_AGAIN_AFTER).await;
                 age = LOOK_AGAIN_AFTER;
             } else if age.is_zero() {

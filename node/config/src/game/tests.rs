@@ -5,6 +5,8 @@ const GAME: &str = r#"
 [node]
 page_dir = "dist"
 page_fallback = "./index.html"
+[listen]
+datagrams = "off"
 [modules.gems]
 create = "server"
 namespace = "bank"
@@ -37,14 +39,14 @@ fn only_the_keys_of_the_game_are_shipped_and_accepted() {
     assert!(!split.text.contains("hunter2") && !split.text.contains("bank"));
     assert_eq!(GameSettings::parse(&split.text).unwrap(), split.settings);
     assert_eq!(split.settings.entries().len(), 5);
-    assert_eq!(split.settings.modules_used().len(), 3);
+    assert_eq!(split.settings.modules_used().len(), 4);
     assert_eq!(split.settings.page_fallback.as_deref(), Some("index.html"));
     assert_eq!(keys(&GameSettings::parse(GAME).unwrap_err()), split.not_shipped);
     let mut others = split.not_shipped.clone();
     others.sort();
     assert_eq!(
         others.join(" "),
-        "endpoints.studio.secret_file endpoints.studio.url modules.gems.namespace node.page_dir queues.reserve"
+        "endpoints.studio.secret_file endpoints.studio.url listen.datagrams modules.gems.namespace node.page_dir queues.reserve"
     );
     assert_eq!(GameSettings::parse("").unwrap(), GameSettings::default());
 
@@ -80,9 +82,11 @@ fn faults_read_as_those_of_a_node() {
 fn a_release_has_limits() {
     let many = |at: &str, count: usize| -> String { (0..count).map(|n| format!("{at}.n{n}.module = 'a'\n")).collect() };
     GameSettings::parse(&(many("queues", QUEUES_MAX) + &many("worlds.w.zones", ZONES_MAX))).unwrap();
+    GameSettings::parse(&many("reads", READS_MAX)).unwrap();
     for (text, key) in [
         (many("queues", QUEUES_MAX + 1), "queues"),
         (many("worlds.w.zones", ZONES_MAX + 1), "worlds"),
+        (many("reads", READS_MAX + 1), "reads"),
         (" ".repeat(TEXT_BYTES_MAX + 1), "settings"),
         ("node.page_fallback = '../a.html'".into(), PAGE_FALLBACK),
         ("node.page_fallback = 'a.js'".into(), PAGE_FALLBACK),
@@ -92,14 +96,30 @@ fn a_release_has_limits() {
 }
 
 #[test]
+fn a_node_decides_who_creates_only_where_it_says_so() {
+    let release = "[modules]\na.create = 'server'\nb.create = 'server'\nc.create = 'clients'";
+    let release = GameSettings::parse(release).unwrap();
+    let config = Config::of_text("[modules]\na.create = 'Clients'\nb.namespace = 'n'\nc.create = 'server'").unwrap();
+    assert_eq!(release.overridden_by(&config), ["modules.a.create"]);
+    assert_eq!(Vec::from_iter(release.under(&config).created_by_server), ["b", "c"]);
+    Config::of_text("releases.open_modules = ['a']").unwrap_err();
+}
+
+#[test]
 fn an_entry_of_the_node_replaces_that_of_the_release_whole() {
     let release = "[queues]\na = { module = 'm', teams = 2 }\nb = { module = 'm', expires = '1m' }\nc.module = 'm'";
     let release = GameSettings::parse(release).unwrap();
     let config = Config::of_text("[queues]\na.module = 'm'\nb.module = 'm'\nd.module = 'm'").unwrap();
     assert_eq!(release.overridden_by(&config), ["queues.a"]);
     let changes = release.changes_from(&GameSettings::of(&config));
-    let changes: Vec<String> = changes.iter().map(ToString::to_string).collect();
-    assert_eq!(changes, ["queues.a changed", "queues.c added", "queues.d removed"]);
+    assert_eq!(
+        changes,
+        [
+            SettingChange::Changed("queues.a".into()),
+            SettingChange::Added("queues.c".into()),
+            SettingChange::Removed("queues.d".into())
+        ]
+    );
     let in_force = release.under(&config);
     assert_eq!((in_force.queues.len(), in_force.queues["a"].teams), (4, 1));
 }

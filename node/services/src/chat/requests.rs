@@ -135,8 +135,8 @@ impl Chat {
             }
             ChannelName::World(world) => {
                 let exists = || self.context.game_settings().worlds.contains_key(world);
-                if !exists() {
-                    self.context.catch_up_game_settings().await;
+                if !exists() && !self.context.catch_up_game_settings().await {
+                    return Err(Refusal::new(ErrorCode::Unavailable, "the worlds cannot be read now"));
                 }
                 if !exists() {
                     return Err(Refusal::new(

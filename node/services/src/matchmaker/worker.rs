@@ -50,6 +50,7 @@ struct State {
     starts: Arc<Semaphore>,
     rated: Rated,
     lacks_board: bool,
+    lacks_seats: bool,
     backfill: Backfill,
 }
 
@@ -62,6 +63,7 @@ impl Matchmaker {
             starts: Arc::new(Semaphore::new(STARTS_MAX)),
             rated: Rated::default(),
             lacks_board: false,
+            lacks_seats: false,
             backfill: Backfill::default(),
         };
         let (mut away, mut settings) = (false, self.context.watch_game_settings());
@@ -145,8 +147,14 @@ impl Matchmaker {
         let Ok(published) = self.matches.version_for_new(&queue.module).await else {
             return Ok(());
         };
-        // The queue has grown with a version of its module that the nodes still compile.
-        if (published.manifest.max_players as usize) < queue.rules.max_players {
+        // The queue has grown with a version of its module that the nodes still compile, or a smaller version was published.
+        let lacks_seats = (published.manifest.max_players as usize) < queue.rules.max_players;
+        if lacks_seats && !state.lacks_seats {
+            let message = "the queue's matches wait for a version of its module that takes as many players";
+            tracing::warn!(queue = queue.name, max_players = queue.rules.max_players, "{message}");
+        }
+        state.lacks_seats = lacks_seats;
+        if lacks_seats {
             return Ok(());
         }
         let lacks_board = !self.rate(queue, &mut rows, &mut state.rated).await?;

@@ -86,6 +86,12 @@ impl WorldOverview {
         self.zones.iter().all(|zone| zone.state != ZoneStatus::Missing)
     }
 
+    /// Whether every zone runs that has started. Nobody has a seat in the others.
+    pub(super) fn started_zones_run(&self) -> bool {
+        let mut missing = self.zones.iter().filter(|zone| zone.state == ZoneStatus::Missing);
+        missing.all(|zone| zone.row.as_ref().is_none_or(|row| row.status == MatchStatus::Starting))
+    }
+
     /// Why it is not online: the reason for the first missing zone, and how many others are missing.
     pub fn why(&self) -> Option<String> {
         let mut missing = self.zones.iter().filter(|zone| zone.state == ZoneStatus::Missing);
