@@ -71,7 +71,7 @@ export class Accounts {
   constructor(
     private readonly places: Places,
     private readonly keep: Keep,
-    readonly fetch: typeof globalThis.fetch,
+    private readonly fetch: typeof globalThis.fetch,
     private readonly replaced: (previous: Account, next: Account, why: "in_use" | "other") => void,
   ) {
     this.#name = `rookery:${places.current}`;

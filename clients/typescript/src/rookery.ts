@@ -473,8 +473,9 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
       encoding: this.#options.encoding ?? "json",
       hear: (effect) => this.#hear(signedIn, effect),
       renew: () => this.#renew(signedIn),
-      // A page with tokens of its own needs no HTTP, so its policy or its proxy may let only sockets through.
-      fetch: token ? undefined : this.#accounts.fetch,
+      // A page with tokens of its own needs no HTTP, so its policy or its proxy may let only sockets through. The application's
+      // own `fetch` may expect nothing but account calls.
+      fetch: token || this.#options.fetch ? undefined : globalThis.fetch,
       changed: (this.#options.datagrams ?? this.#options.learnNodes ?? true) ? this.#transportChanged : undefined,
     });
     const signedIn: SignedIn = { driver, account, first: account, token, mayReplace: true };

@@ -73,7 +73,8 @@ export class Seat {
   #leaving: number | null = null;
   /** When `match.leave` may be sent; never while it is under way. */
   #leaveAt = NEVER;
-  #isWaiting = false;
+  /** Why the match is paused, as the application was told. */
+  #waitsFor: string | null = null;
   /** The answer to a join has reset the seat, and nothing has come since. */
   #isReset = false;
   #inputs: Input[] = [];
@@ -179,7 +180,7 @@ export class Seat {
 
   /** The server has stopped. A node that has sent its players on could not tell them of the pause. */
   park(): void {
-    if (!this.#isWaiting) this.hear({ type: "match.waiting", why: "parked" });
+    if (this.#waitsFor !== "parked") this.hear({ type: "match.waiting", why: "parked" });
   }
 
   /** There will be no other connection, unless the application asks for one. */
@@ -256,7 +257,7 @@ export class Seat {
       case "match.resend":
         return this.#resend(push.n);
       case "match.waiting":
-        this.#isWaiting = true;
+        this.#waitsFor = push.why;
         return this.host.tell(this, { is: "waiting", why: push.why });
       case "match.reset":
         this.#reset(push.seq, push.players);
@@ -277,8 +278,8 @@ export class Seat {
   }
 
   #goOn(): void {
-    if (!this.#isWaiting) return;
-    this.#isWaiting = false;
+    if (this.#waitsFor === null) return;
+    this.#waitsFor = null;
     this.host.tell(this, { is: "waiting", why: null });
   }
 

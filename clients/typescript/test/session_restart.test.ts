@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Conversation, JOINED } from "./conversation.js";
 import { exportSessions } from "./transcript.js";
-import { Browser } from "./window.js";
+import { Browser, PLACE } from "./window.js";
 
 exportSessions("restart", { sessionsMax: 4, stepsMax: 150 });
 
@@ -64,13 +64,14 @@ test("a drain is a pause only when no other node takes the session", () => {
 
 test("a client that was away when the drain began learns of it from the refusal", () => {
   const talk = Conversation.seated();
+  talk.push({ ...PARKED, why: "owner" });
   talk.cut();
   for (let attempt = 0; attempt < 4; attempt++) {
     talk.step({ type: "connected", socket: talk.socket });
     talk.refuse("session.open", "draining", { nodes: [] });
     talk.reconnect();
   }
-  assert.deepEqual(talk.heard.slice(2), ["retrying", "waiting"]);
+  assert.deepEqual(talk.heard.slice(2), ["waiting", "retrying", "waiting"]);
 });
 
 test("the pause lasts through a renewal and until the match runs", () => {
@@ -116,7 +117,8 @@ test("a page opens three sockets in an hour's pause, also behind a proxy, and is
     const browser = new Browser();
     const { cluster, clock } = browser;
     const proxy = (...request: Parameters<typeof cluster.fetch>) => cluster.fetch(...request).catch(() => ({ status: 502 }));
-    const game = await browser.guest(hasProxy ? { fetch: proxy as unknown as typeof fetch } : {});
+    const game = new (browser.window(undefined, hasProxy ? { fetch: proxy } : {}).Rookery)(PLACE);
+    await browser.done(game.guest());
     const pauses: unknown[] = [];
     (await browser.done(game.join("m"))).on("waiting", (why) => pauses.push(why));
     cluster.hosts.set("play.test", "dead");

@@ -30,7 +30,8 @@ namespace Rookery.Machine
         private long? leaving;
         // When `match.leave` may be sent; never while it is under way.
         private double leaveAt = Never;
-        private bool isWaiting;
+        // Why the match is paused, as the application was told.
+        private string? waitsFor;
         // The answer to a join has reset the seat, and nothing has come since.
         private bool isReset;
         // Keys that the server has not named since the seat came back.
@@ -109,7 +110,7 @@ namespace Rookery.Machine
         /// <summary>The server has stopped. A node that has sent its players on could not tell them of the pause.</summary>
         public void Park()
         {
-            if (!isWaiting) Hear(new Json { ["type"] = "match.waiting", ["why"] = "parked" });
+            if (waitsFor != "parked") Hear(new Json { ["type"] = "match.waiting", ["why"] = "parked" });
         }
 
         /// <summary>There will be no other connection, unless the application asks for one.</summary>
@@ -198,8 +199,8 @@ namespace Rookery.Machine
                     SendFrom(push["n"].AsLong());
                     break;
                 case "match.waiting":
-                    isWaiting = true;
-                    host.Tell(this, new MatchEvent.Waiting(push["why"].AsString()));
+                    waitsFor = push["why"].AsString();
+                    host.Tell(this, new MatchEvent.Waiting(waitsFor));
                     break;
                 case "match.reset":
                     Reset(push["seq"].AsLong(), Or(push["players"], Json.Absent));
@@ -253,8 +254,8 @@ namespace Rookery.Machine
 
         private void GoOn()
         {
-            if (!isWaiting) return;
-            isWaiting = false;
+            if (waitsFor is null) return;
+            waitsFor = null;
             host.Tell(this, new MatchEvent.Waiting(null));
         }
 

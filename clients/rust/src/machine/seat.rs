@@ -69,7 +69,8 @@ pub(super) struct Seat {
     /// How many joins of the application have this seat and have not left it.
     holders: usize,
     leaving: Option<Leaving>,
-    is_waiting: bool,
+    /// Why the match is paused, as the application was told.
+    waits_for: Option<String>,
     /// The answer to a join has reset the seat, and nothing has come since.
     is_reset: bool,
     /// The application did not keep up: until the match was joined once more, what it says is not told.
@@ -104,7 +105,7 @@ impl Seat {
             status: Status::Seated,
             holders: 1,
             leaving: None,
-            is_waiting: false,
+            waits_for: None,
             is_reset: false,
             is_behind: false,
             inputs: Inputs::new(joined.n),
@@ -225,7 +226,7 @@ impl Seat {
 
     /// The server has stopped. A node that has sent its players on could not tell them of the pause.
     pub(super) fn park(&mut self, wire: &mut Wire) {
-        if !self.is_waiting {
+        if self.waits_for.as_deref() != Some("parked") {
             self.hear(Message::new("match.waiting").with_text("why", "parked"), wire);
         }
     }
@@ -366,8 +367,8 @@ impl Seat {
                 self.flush(wire);
             }
             "match.waiting" => {
-                self.is_waiting = true;
-                wire.tell(self.id, MatchEvent::Waiting(Some(push.text("why").to_owned())));
+                self.waits_for = Some(push.text("why").to_owned());
+                wire.tell(self.id, MatchEvent::Waiting(self.waits_for.clone()));
             }
             "match.reset" if was_reset && seq == self.seq => {}
             "match.reset" => {
@@ -421,7 +422,7 @@ impl Seat {
     }
 
     fn go_on(&mut self, wire: &mut Wire) {
-        if std::mem::take(&mut self.is_waiting) {
+        if self.waits_for.take().is_some() {
             wire.tell(self.id, MatchEvent::Waiting(None));
         }
     }
