@@ -15,6 +15,8 @@ use tokio::task::JoinSet;
 
 use super::{Builder, PATIENCE, TestCluster, publish_script, witness};
 
+const DURABILITIES: &[&str] = &["memory", "replicated", "stored"];
+
 /// A player sends these without waiting for an answer.
 const INPUTS_PER_TURN: u64 = 2;
 const SEATED_AT_ONCE: usize = 8;
@@ -27,6 +29,8 @@ pub struct Size {
     pub players_per_match: u64,
     /// The time before each turn.
     pub thinking: Duration,
+    /// The durabilities that are played in TypeScript too. Each takes seconds to build.
+    pub scripts: &'static [&'static str],
 }
 
 impl Size {
@@ -34,6 +38,7 @@ impl Size {
         matches: 500,
         players_per_match: 4,
         thinking: Duration::from_millis(250),
+        scripts: DURABILITIES,
     };
 }
 
@@ -87,14 +92,17 @@ impl Tables {
             cluster.node_mut(node).next_life().set("limits.accounts", "1/s burst 1");
         }
         let mut modules = Vec::new();
-        for durability in ["memory", "replicated", "stored"] {
+        for durability in DURABILITIES {
             cluster.ops(0).publish(&witness(durability, 0)).await;
+            modules.push(format!("witness-{durability}"));
+        }
+        for durability in size.scripts {
             publish_script(
                 &cluster,
                 format!("{}/guests/tally/{durability}.ts", env!("CARGO_MANIFEST_DIR")),
             )
             .await;
-            modules.extend([format!("witness-{durability}"), format!("tally-{durability}")]);
+            modules.push(format!("tally-{durability}"));
         }
         let nodes: Vec<SocketAddr> = cluster.nodes().iter().map(|node| node.client_address()).collect();
         let seating = modules

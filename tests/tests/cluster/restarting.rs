@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rookery_client::{Event, Over, Rookery};
 use rookery_features::scaled;
-use rookery_tests::harness::placed::{create_on, output, seated};
+use rookery_tests::harness::placed::{metric_becomes, move_to, output};
 use rookery_tests::harness::tables::{Fate, Size, Tables};
 use rookery_tests::harness::{
     Account, Client, Encoding, PATIENCE, SqlConnection, TestCluster, eventually, publish_script,
@@ -17,7 +17,10 @@ const SMALL: Size = Size {
     matches: 12,
     players_per_match: 4,
     thinking: Duration::from_millis(10),
+    scripts: &["stored"],
 };
+
+const TALLY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/guests/tally/memory.ts");
 
 /// The most matches that one transaction parks.
 const BATCH: usize = 64;
@@ -56,7 +59,8 @@ async fn every_match_plays_on_after_a_restart_of_its_only_node() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
 async fn every_match_plays_on_after_three_nodes_were_stopped_together() {
-    let size = scaled(SMALL, Size::FULL);
+    let scripts = &["replicated"];
+    let size = scaled(Size { scripts, ..SMALL }, Size::FULL);
     let mut tables = Tables::start(TestCluster::builder(3).postgres(), size).await;
     for _ in 0..2 {
         tables.stop().await;
@@ -72,6 +76,7 @@ async fn after_a_kill_in_the_middle_of_parking_each_match_continues_or_is_report
     let small = Size {
         matches: 102,
         players_per_match: 2,
+        scripts: &[],
         ..Size::FULL
     };
     let size = scaled(small, Size::FULL);
@@ -113,7 +118,7 @@ async fn after_a_kill_in_the_middle_of_parking_each_match_continues_or_is_report
 #[tokio::test(flavor = "multi_thread")]
 async fn a_program_without_a_resume_token_finds_its_seat_and_so_does_a_spectator() {
     let mut cluster = TestCluster::start(1).await;
-    publish_script(&cluster, concat!(env!("CARGO_MANIFEST_DIR"), "/guests/tally/memory.ts")).await;
+    publish_script(&cluster, TALLY).await;
     let address = cluster.node(0).client_address();
     let (anas, bens) = (Account::guest(address).await, Account::guest(address).await);
     let open = async |account| Client::open(address, Encoding::Json, account).await;
@@ -151,25 +156,31 @@ async fn a_program_without_a_resume_token_finds_its_seat_and_so_does_a_spectator
 #[tokio::test(flavor = "multi_thread")]
 async fn a_gateway_that_lives_on_holds_its_players_while_their_match_is_parked() {
     let mut cluster = TestCluster::start(2).await;
-    cluster.publish("echo").await;
-    let id = create_on(&cluster, "echo", 0).await;
-    let ana = seated(&cluster, 1, &id).await;
+    publish_script(&cluster, TALLY).await;
+    let quick = json!({"module": "tally-memory"});
+    let ana = cluster.node(1).guest(Encoding::Json).await;
+    let first = ana.ask("match.quick", quick.clone()).await.unwrap();
+    let id = first["match"].as_str().unwrap();
+    move_to(&cluster, id, 0).await;
     let mut sql = SqlConnection::open(cluster.store_url()).await;
     sql.run(
-        "create trigger stay before update on matches when old.owner_generation = 0 begin select raise(ignore); end",
+        "create trigger stay before update of epoch on matches when old.owner_generation = 0 begin select raise(ignore); end",
     )
     .await;
 
     // Ctrl-C parks without moving anything.
     kill_process(Pid::from_raw(cluster.node(0).pid() as i32).unwrap(), Signal::INT).unwrap();
     ana.push_where("the pause", |push| push["why"] == "parked").await;
-    ana.send(&id, 1, json!({"all": 1})).await;
+    ana.send(id, 1, json!("1")).await;
     cluster.node_mut(0).exited(PATIENCE).await;
     let ben = cluster.node(1).guest(Encoding::Json).await;
     ben.tell("match.join", json!({"match": id})).await;
     ben.push_where("the pause", |push| push["why"] == "parked").await;
+    metric_becomes(&cluster, 1, "rookery_matches_parked", 1.0).await;
+    let stranger = cluster.node(1).guest(Encoding::Json).await;
+    assert_ne!(stranger.ask("match.quick", quick).await.unwrap()["match"], id);
     sql.run("drop trigger stay").await;
-    output(&ana, &id, |said| said["all"] == 1).await;
+    output(&ana, id, |said| said["input"] == 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

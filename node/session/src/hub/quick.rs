@@ -268,8 +268,9 @@ impl Hub {
     }
 
     /// Whether no node of a match is heard. In a region that is cut off it stays live for minutes, and must not hold up the others.
+    /// Nor must a parked match, for which no node may have room.
     async fn is_stranded(&self, match_id: MatchId) -> bool {
-        if !self.member().suspects_failure() {
+        if !self.member().suspects_failure() && self.context().metrics().matches_parked.get() == 0 {
             return false;
         }
         let Ok(Some(row)) = self.context().store().read_match(match_id).await else {
