@@ -375,7 +375,6 @@ where
         };
         let answer = self.server.routes.call(request);
         Box::pin(async move {
-            let _busy = busy;
             let Ok(answered) = timeout(within, answer).await else {
                 let late = Refusal::new(ErrorCode::Unavailable, "this took too long");
                 return Ok(refusal(StatusCode::SERVICE_UNAVAILABLE, &late));
@@ -384,7 +383,7 @@ where
             if let Some(origin) = &origin {
                 allow_origin(&mut response, origin);
             }
-            Ok(response)
+            Ok(response.map(|body| busy.answer_with(body)))
         })
     }
 }

@@ -5,6 +5,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::body::{Body, HttpBody};
+use futures_util::StreamExt;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep_until};
 
@@ -32,6 +34,17 @@ impl Default for IdleTimer {
 
 /// A request in progress, until dropped.
 pub(super) struct Busy(Arc<IdleTimer>);
+
+impl Busy {
+    /// Ends the request. Each piece of a streamed body still counts as activity, so a long download goes on and a stalled one ends.
+    pub(super) fn answer_with(self, body: Body) -> Body {
+        if body.size_hint().exact().is_some() {
+            return body;
+        }
+        let timer = Arc::clone(&self.0);
+        Body::from_stream(body.into_data_stream().inspect(move |_| drop(timer.busy())))
+    }
+}
 
 impl Drop for Busy {
     fn drop(&mut self) {
@@ -81,6 +94,21 @@ impl IdleTimer {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_download_keeps_its_connection_until_it_stalls() {
+        let (idle, began) = (Arc::new(IdleTimer::default()), Instant::now());
+        let endless = futures_util::stream::repeat_with(|| std::io::Result::Ok("piece"));
+        let mut body = idle.busy().answer_with(Body::from_stream(endless)).into_data_stream();
+        let reading = async {
+            for _ in 0..11 {
+                tokio::time::sleep(Duration::from_secs(3)).await;
+                body.next().await.unwrap().unwrap();
+            }
+        };
+        tokio::join!(reading, idle.expired(|| true));
+        assert_eq!(began.elapsed().as_secs(), 50);
+    }
 
     /// How many seconds a connection lives whose requests take this long each.
     async fn lives(requests: &[u64], is_crowded: bool) -> u64 {
