@@ -174,6 +174,10 @@ impl Cache {
             Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
             Err(error) => self.report("a file in the cache of pages is damaged, and is fetched again", &error),
         }
+        if !*self.context.store().up().borrow() {
+            self.report("cannot read a file of the page from the database", &"it is away");
+            return Kept::Nowhere;
+        }
         let place = Arc::clone(&self.fetches).acquire_owned().await;
         let (cache, (done, is_done)) = (Arc::clone(self), oneshot::channel());
         // In a task, or a client that hangs up could have the same chunk read again and again.

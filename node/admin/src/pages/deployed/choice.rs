@@ -10,6 +10,9 @@ use rookery_releases::{Release, Retained};
 use super::pin::{Purpose, ReleaseId};
 use crate::pages::answer::{FOR_GOOD, INDEX, PRIVATE, REVALIDATED, has_hashed_name};
 
+/// A page with more files gets the cookie whatever their names, which keeps a request cheap.
+const NAMES_SCANNED_MAX: usize = 256;
+
 /// What a request asks for.
 #[derive(Debug)]
 pub(super) struct Wanted<'a> {
@@ -56,10 +59,15 @@ impl Wanted<'_> {
         let found = match self.purpose {
             Purpose::Exact => pinned.and_then(within),
             // The last resort is for a link of an open page to something that has been removed.
-            Purpose::Open | Purpose::Inspect => (active.and_then(within).or_else(app))
+            Purpose::Open | Purpose::Worker | Purpose::Inspect => (active.and_then(within).or_else(app))
                 .or_else(|| pinned.filter(|_| self.path != INDEX).and_then(within)),
             // Tabs share the cookie, and a browser may refuse it. Bundlers write hashes in many ways, so every name is looked for.
-            Purpose::Load => pinned.into_iter().chain(retained.iter()).find_map(within).or_else(app),
+            Purpose::Load => pinned
+                .into_iter()
+                .chain(retained.iter())
+                .find_map(within)
+                .or_else(|| self.file(retained, pinned?, fallback?))
+                .or_else(app),
         };
         found.unwrap_or(Choice::Missing)
     }
@@ -67,7 +75,7 @@ impl Wanted<'_> {
     /// Whether the request may come from a node that knows a later deploy or rollback than `retained` has.
     pub(super) fn suggests_lag(&self, retained: &Retained, choice: &Choice<'_>) -> bool {
         let active = retained.active.as_ref().map(ReleaseId::of);
-        let moves = self.purpose == Purpose::Open && self.pin.is_some() && self.pin != active;
+        let moves = matches!(self.purpose, Purpose::Open | Purpose::Worker) && self.pin.is_some() && self.pin != active;
         moves || matches!(choice, Choice::Missing) || self.needs_unknown_release(retained, choice)
     }
 
@@ -90,8 +98,16 @@ impl Wanted<'_> {
         let files = &release.manifest.files;
         let (path, blob) = files.get_key_value(path)?;
         let is_fallback = **path != *self.path;
-        let has_changing_files = || files.keys().any(|other| other != path && !has_hashed_name(other));
-        let pins = (self.purpose == Purpose::Open || is_fallback) && (self.pin.is_some() || has_changing_files());
+        let has_changing_files =
+            || files.len() > NAMES_SCANNED_MAX || files.keys().any(|other| other != path && !has_hashed_name(other));
+        let moves = match self.purpose {
+            Purpose::Open => true,
+            Purpose::Worker => self.pinned(retained).and_then(|old| old.manifest.files.get(path)) != Some(blob),
+            // A router's path may look like a download's.
+            Purpose::Inspect => is_fallback,
+            Purpose::Load | Purpose::Exact => false,
+        };
+        let pins = moves && (self.pin.is_some() || has_changing_files());
         let current = retained
             .active
             .as_ref()

@@ -43,8 +43,10 @@ impl fmt::Display for ReleaseId {
 /// What a request is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// A browser opens a document or updates its service worker, and so moves to the active release.
+    /// A browser opens a document, and so moves to the active release.
     Open,
+    /// A browser checks its service worker. A changed one stores the page's files for long, so the browser moves to its release.
+    Worker,
     /// A page that is open loads one of its files.
     Load,
     /// A crawler, or a script that looks for an update, asks what the site is now.
@@ -61,8 +63,9 @@ impl Purpose {
         let is_opened = accepts_html(headers) && !is_by_script && !is_inner_frame;
         if path == "robots.txt" || path.starts_with(".well-known/") || path == INDEX && is_by_script {
             Self::Inspect
-        } else if path == INDEX || has("service-worker", "script") || is_opened && may_be_document(path) {
-            // A new service worker stores the page's files for long, so it must not get those of the release before.
+        } else if has("service-worker", "script") {
+            Self::Worker
+        } else if path == INDEX || is_opened && may_be_document(path) {
             Self::Open
         } else if is_opened {
             Self::Inspect

@@ -46,13 +46,22 @@ fn headers(lines: &str) -> HeaderMap {
 
 #[test]
 fn each_request_gets_the_release_of_its_page_and_shared_caches_only_the_active_one() {
-    use Purpose::{Exact, Inspect, Load, Open};
+    use Purpose::{Exact, Inspect, Load, Open, Worker};
     let mut retained = Retained::default();
     let first = release(1, &["level.json", "gone.html", "robots.txt"]);
     let old = Some(ReleaseId::of(&first));
     activate(&mut retained, first);
     activate(&mut retained, release(2, &["level.json", "new.png"]));
+    let new = retained.active.as_ref().map(ReleaseId::of);
+    let frame = Wanted {
+        path: "help",
+        pin: old,
+        purpose: Load,
+    };
+    assert_eq!(chosen(&frame.choose(&retained, Some(INDEX))), Some((1, PRIVATE, false)));
     for (purpose, path, pin, expected) in [
+        (Worker, "level.json", old, Some((2, PRIVATE, true))),
+        (Worker, "level.json", new, Some((2, REVALIDATED, false))),
         (Open, INDEX, old, Some((2, PRIVATE, true))),
         (Inspect, INDEX, old, Some((2, REVALIDATED, false))),
         (Load, "level.json", old, Some((1, PRIVATE, false))),
@@ -92,7 +101,7 @@ fn only_documents_and_service_workers_move_a_browser_to_the_active_release() {
         ("rules.html", FRAME, Purpose::Load),
         ("rules.html", FETCH, Purpose::Load),
         ("map.png", "accept: text/html", Purpose::Inspect),
-        ("sw.js", "service-worker: script", Purpose::Open),
+        ("sw.js", "service-worker: script", Purpose::Worker),
         (".well-known/assetlinks.json", "", Purpose::Inspect),
     ] {
         assert_eq!(Purpose::of(path, &headers(lines)), expected, "{path} {lines}");
