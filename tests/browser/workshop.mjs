@@ -30,14 +30,10 @@ export class Workshop {
       return job.ended;
     };
     job.says = (pattern) =>
-      eventually(
-        () => `${pattern} in: ${job.output}`,
-        () => {
-          expect(this.#jobs.has(job), `${line} has ended: ${job.output}`);
-          return pattern.exec(job.output);
-        },
-        START_MS,
-      );
+      eventually(() => `${pattern} in: ${job.output}`, () => {
+        expect(this.#jobs.has(job), `${line} has ended: ${job.output}`);
+        return pattern.exec(job.output);
+      }, START_MS);
     this.#jobs.add(job);
     shell.on("close", () => this.#jobs.delete(job));
     return job;
@@ -69,10 +65,7 @@ export class Workshop {
     writeFileSync(path.join(this.dir, "nginx.conf"), config);
     const nginx = this.start('exec nginx -e stderr -c "$PWD/nginx.conf" -g "daemon off; master_process off; pid $PWD/nginx.pid;"');
     const url = `http://${front}/game/`;
-    await eventually(
-      () => `nginx answers: ${nginx.output}`,
-      () => fetch(url).catch(() => false),
-    );
+    await eventually(() => `nginx answers: ${nginx.output}`, () => fetch(url).catch(() => false));
     return { url, ops };
   }
 

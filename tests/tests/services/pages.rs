@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
-use rand::{Rng, SeedableRng};
+use ring::rand::{SecureRandom, SystemRandom};
 use rookery_features::scaled;
 use rookery_test_proxy::Trouble;
 use rookery_tests::harness::placed::{create_on, metric_becomes, output, seated};
@@ -20,9 +20,9 @@ const PAGE: &str = "--page page";
 const FETCHED: &str = "rookery_page_fetched_bytes_total";
 const CACHED: &str = "rookery_page_cache_bytes";
 
-fn noise(seed: usize, len: usize) -> Vec<u8> {
+fn noise(len: usize) -> Vec<u8> {
     let mut bytes = vec![0; len];
-    rand::rngs::SmallRng::seed_from_u64(seed as u64).fill_bytes(&mut bytes);
+    SystemRandom::new().fill(&mut bytes).unwrap();
     bytes
 }
 
@@ -102,7 +102,7 @@ async fn open_pages_keep_their_files_through_deploys_rollbacks_and_a_killed_node
             // A custom section makes another version of the module.
             site.write("game.wasm", [ledger(), &[0, 3, 1, b'v', (version / 10) as u8]].concat());
             if version == rounds / 2 {
-                site.write("page/large.bin", noise(0, 12 << 20));
+                site.write("page/large.bin", noise(12 << 20));
                 let ops = cluster.ops(0);
                 let stored = async || ops.get("/v1/releases").await.1["stored_bytes"].as_u64().unwrap();
                 let before = stored().await;
@@ -147,8 +147,9 @@ async fn a_large_page_is_sent_once_and_each_node_reads_it_once() {
     let (files, large) = scaled((100, 3_000_000), (5_000, 50_030_000));
     let path = |index: usize| format!("/art/{}/{index}.bin", index % 50);
     let len = |index: usize| if index == 0 { large } else { 30_000 };
+    let content = |index: usize| std::fs::read(site.page().join(&path(index)[1..])).unwrap();
     for index in 0..files {
-        site.write(&format!("page{}", path(index)), noise(index, len(index)));
+        site.write(&format!("page{}", path(index)), noise(len(index)));
     }
     site.write("page/index.html", "");
     println!("peak memory at first: {:?}", peak_memory(&cluster));
@@ -156,12 +157,7 @@ async fn a_large_page_is_sent_once_and_each_node_reads_it_once() {
     let first = site.deploy(cluster.node(0), PAGE).await;
     println!("{total} bytes: {} sent in {:.1?}", first["sent_bytes"], began.elapsed());
     for node in cluster.nodes() {
-        let fetch = async |index| {
-            assert!(
-                get(node, &path(index), "").await.body == noise(index, len(index)),
-                "{index}"
-            )
-        };
+        let fetch = async |index| assert!(get(node, &path(index), "").await.body == content(index), "{index}");
         stream::iter([0; 3].into_iter().chain(0..files))
             .for_each_concurrent(8, fetch)
             .await;
@@ -169,7 +165,7 @@ async fn a_large_page_is_sent_once_and_each_node_reads_it_once() {
     }
     println!("served by all nodes after {:.1?}", began.elapsed());
 
-    site.write(&format!("page{}", path(7)), noise(files, 1_000));
+    site.write(&format!("page{}", path(7)), noise(1_000));
     let began = Instant::now();
     let second = site.deploy(cluster.node(1), PAGE).await;
     println!(
@@ -179,10 +175,10 @@ async fn a_large_page_is_sent_once_and_each_node_reads_it_once() {
         peak_memory(&cluster)
     );
     assert!((1_000..2_000).contains(&second["sent_bytes"].as_u64().unwrap()));
-    assert_eq!(get(cluster.node(0), &path(7), "").await.body, noise(files, 1_000));
+    assert_eq!(get(cluster.node(0), &path(7), "").await.body, content(7));
     metric_becomes(&cluster, 0, FETCHED, (total + 1_000) as f64).await;
     let part = get(cluster.node(0), &path(0), "range: bytes=1048000-2100000").await;
-    assert!(part.status == 206 && part.body == noise(0, large)[1_048_000..=2_100_000]);
+    assert!(part.status == 206 && part.body == content(0)[1_048_000..=2_100_000]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -254,7 +250,7 @@ async fn a_release_is_served_as_a_folder_is_and_no_path_leaves_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cache_that_is_damaged_or_takes_no_writes_costs_no_page_a_file() {
-    let (mut cluster, site, content) = (TestCluster::start(1).await, Site::new(), noise(1, 3 << 20));
+    let (mut cluster, site, content) = (TestCluster::start(1).await, Site::new(), noise(3 << 20));
     let (cache, len) = (
         cluster.dir().join(cluster.node(0).name()).join("pages"),
         content.len() as f64,
