@@ -101,6 +101,10 @@ impl Deploy {
             self.project.no_page || !release.manifest.files.is_empty() || plan.changes.files.removed.count == 0,
             "the active release has a page, and this one has none; name its folder with --page, or remove it with --no-page"
         );
+        ensure!(
+            plan.changes.settings.removed.count == 0 || self.project.config()?.is_some(),
+            "the active release has settings, and no world.toml was found; name their file with --config, or remove them with an empty one"
+        );
         self.tell(report::changes(&plan.changes));
         if self.dry_run {
             let bytes = Server::bytes_to_send(&bundle, &plan);
@@ -124,9 +128,7 @@ impl Deploy {
             .upgrade
             .then(|| upgrade_to_release(&server.client, modules))
             .transpose();
-        let upgrade =
-            upgrade.with_context(|| format!("release {number} is active, but not all matches are upgraded"))?;
-        self.tell(upgrade.iter().map(ToString::to_string));
+        self.tell(upgrade.iter().flatten().map(ToString::to_string));
         if !self.upgrade
             && modules
                 .iter()
@@ -154,12 +156,18 @@ impl Deploy {
             let mut answer = json!(activated);
             answer["url"] = json!(url);
             answer["sent_bytes"] = json!(sent_bytes);
-            answer["upgrade"] = json!(upgrade);
+            answer["upgrade"] = json!(upgrade.as_ref().ok());
             say(pretty(&answer));
         }
+        let remedy = match self.rollback {
+            true => "`rookery match upgrade --all` at an operators' listener does the rest",
+            false => "deploy again with --upgrade, or go back with --rollback --upgrade",
+        };
+        let unfinished = || format!("release {number} is active, but not all matches are upgraded; {remedy}");
         ensure!(
-            upgrade.is_none_or(|upgrade| upgrade.is_ok()),
-            "the upgrade has stopped at a failure. Deploy a mended version, or run `rookery deploy --rollback --upgrade`"
+            upgrade.with_context(unfinished)?.is_none_or(|upgrade| upgrade.is_ok()),
+            "{}",
+            unfinished()
         );
         Ok(ExitCode::SUCCESS)
     }

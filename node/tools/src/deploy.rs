@@ -12,4 +12,5 @@ mod upload;
 
 pub use self::bundle::Bundle;
 pub use self::interrupt::Interrupt;
+pub use self::retry::retried;
 pub use self::server::{Server, printable};

@@ -74,7 +74,7 @@ impl OpsOptions {
 }
 
 /// The operators' listener of a command without `--ops`.
-pub fn default_url() -> String {
+fn default_url() -> String {
     let named = std::env::var_os("ROOKERY_OPS_URL").map(|url| url.to_string_lossy().into_owned());
     named
         .filter(|url| !url.trim().is_empty())

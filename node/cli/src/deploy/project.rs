@@ -91,7 +91,7 @@ impl Project {
         Ok(bundle)
     }
 
-    fn config(&self) -> anyhow::Result<Option<PathBuf>> {
+    pub(super) fn config(&self) -> anyhow::Result<Option<PathBuf>> {
         if self.config.is_some() {
             return Ok(self.config.clone());
         }

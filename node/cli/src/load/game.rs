@@ -56,8 +56,8 @@ pub(super) struct Game {
     /// How long a bot may wait for a seat, for example in a queue.
     #[arg(long, value_name = "TIME", default_value = "20s", value_parser = humantime::parse_duration)]
     wait: Duration,
-    /// A node's operators' listener; repeat it for each node. Without it ROOKERY_OPS_URL, or else http://127.0.0.1:7702.
-    #[arg(long, value_name = "URL")]
+    /// A node's operators' listener; repeat it for each node.
+    #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:7702")]
     ops: Vec<String>,
     /// The operators' token, which needs the class `view`. The variable ROOKERY_OPS_TOKEN keeps it out of the process list.
     #[arg(long)]
@@ -83,10 +83,7 @@ pub(super) struct Game {
 }
 
 impl Game {
-    pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
-        if self.ops.is_empty() {
-            self.ops.push(operator::default_url());
-        }
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let urls = self.urls.iter().map(|url| game::client_url(url));
         let mut urls = urls.collect::<Result<Vec<_>, _>>()?;
         let token = operator::token(self.token.clone(), self.token_file.as_deref())?;

@@ -7,7 +7,7 @@ use crate::operator::OpsError;
 /// Together they outlast a node's restart or a database's failover.
 const PAUSES_S: [u64; 7] = [1, 1, 2, 4, 8, 15, 30];
 
-pub(super) fn retried<T>(mut request: impl FnMut() -> Result<T, OpsError>) -> Result<T, OpsError> {
+pub fn retried<T>(mut request: impl FnMut() -> Result<T, OpsError>) -> Result<T, OpsError> {
     for pause_s in PAUSES_S {
         match request() {
             Err(ref error @ OpsError::Unreachable { ref url, .. }) if error.is_temporary() => {

@@ -91,7 +91,8 @@ struct Ssh {
 impl Ssh {
     fn command(&self) -> Command {
         let mut command = Command::new("ssh");
-        command.args(["-o", "ConnectTimeout=30", "-W", &self.login.listener]);
+        command.args(["-o", "ConnectTimeout=30", "-o", "ServerAliveInterval=30"]);
+        command.args(["-W", &self.login.listener]);
         if self.prompts == Prompts::Forbidden {
             command.args(["-o", "BatchMode=yes"]);
         }

@@ -33,6 +33,9 @@ async fn a_project_is_built_anew_and_ships_without_its_servers_code() {
     assert!(desk.served("/").await.unwrap().contains("main-"));
     assert_eq!(desk.served("/.well-known/security.txt").await.unwrap(), "public");
     assert_eq!(desk.served("/stale.txt").await, None);
+    desk.run("deploy dist --page dist")
+        .await
+        .fails("the active release has settings");
     desk.write(
         "client/main.ts",
         "import { SECRET } from '../match.ts'; console.log(SECRET);",

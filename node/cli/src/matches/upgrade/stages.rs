@@ -12,6 +12,7 @@ use rookery_protocol::peer::UpgradeState;
 use rookery_protocol::{Digest, ErrorCode, MatchId};
 use rookery_releases::wire::ModuleChange;
 use rookery_tools::console::say;
+use rookery_tools::deploy::retried;
 use rookery_tools::operator::{OpsClient, OpsError, pretty};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -257,11 +258,11 @@ impl Rollout<'_> {
     }
 
     fn live(&self, target: &Target) -> Result<Vec<MatchView>, OpsError> {
-        Ok(fetch(self.client, self.options.route, Some(&target.name), usize::MAX)?.matches)
+        Ok(retried(|| fetch(self.client, self.options.route, Some(&target.name), usize::MAX))?.matches)
     }
 
     fn view(&self, id: MatchId) -> Result<MatchView, OpsError> {
-        self.client.get(&format!("{}/{id}", self.options.route))
+        retried(|| self.client.get(&format!("{}/{id}", self.options.route)))
     }
 
     /// Finds the matches that have failed since their upgrade.

@@ -26,14 +26,21 @@ const MANAGERS: [(&str, &str); 4] = [
 /// The depth of Angular's `client/dist/NAME/browser`.
 const DEPTH_MAX: usize = 4;
 
+/// Bundlers that may leave an `index.html` untouched, because it is unchanged or written by hand.
+const KEEP_INDEX: [&str; 4] = ["webpack", "rspack", "rollup", "esbuild"];
+
 const BY_HAND: &str = "build the page yourself, and name its folder with --page";
 
 /// Returns the folder of the new page.
 pub(super) fn build_page(bundler: &Bundler, script: &Script, module: &str) -> anyhow::Result<PathBuf> {
     let before = pages_below(&script.root, DEPTH_MAX);
-    run_build(bundler, script, module)?;
+    let line = run_build(bundler, script, module)?;
     let after = pages_below(&script.root, DEPTH_MAX);
     let mut written: Vec<&PathBuf> = after.difference(&before).map(|(dir, ..)| dir).collect();
+    if written.is_empty() && KEEP_INDEX.iter().any(|program| line.contains(program)) {
+        let dirs = after.iter().map(|(dir, ..)| dir);
+        written.extend(dirs.filter(|dir| dir.ends_with("dist") || dir.ends_with("build")));
+    }
     written.dedup_by(|inner, outer| inner.starts_with(outer));
     match written[..] {
         [dir] => Ok(dir.clone()),
@@ -42,9 +49,10 @@ pub(super) fn build_page(bundler: &Bundler, script: &Script, module: &str) -> an
     }
 }
 
-pub(super) fn run_build(bundler: &Bundler, script: &Script, module: &str) -> anyhow::Result<()> {
+/// Returns the command line of the script that it has run.
+pub(super) fn run_build(bundler: &Bundler, script: &Script, module: &str) -> anyhow::Result<String> {
     let dirs = [script.root.join(bundler.folder()), script.root.clone()];
-    let Some(dir) = dirs.iter().find(|dir| has_build_script(dir)) else {
+    let Some((dir, line)) = dirs.iter().find_map(|dir| Some((dir, build_script(dir)?))) else {
         bail!(bundler.notice(&format!("add a script `build` to its package.json, or {BY_HAND}")));
     };
     let manager = MANAGERS
@@ -68,12 +76,14 @@ pub(super) fn run_build(bundler: &Bundler, script: &Script, module: &str) -> any
         "`{manager} run build` has failed in {}; {advice}",
         dir.display()
     );
-    Ok(())
+    Ok(line)
 }
 
-fn has_build_script(dir: &Path) -> bool {
+fn build_script(dir: &Path) -> Option<String> {
     let manifest = text::read(&dir.join("package.json")).unwrap_or_default();
-    serde_json::from_str::<Value>(&manifest).is_ok_and(|manifest| manifest["scripts"]["build"].is_string())
+    serde_json::from_str::<Value>(&manifest).ok()?["scripts"]["build"]
+        .as_str()
+        .map(str::to_owned)
 }
 
 fn run(manager: &str, dir: &Path, script: &Script) -> io::Result<ExitStatus> {
