@@ -119,6 +119,11 @@ async function goOnline(stage, { out }) {
   });
   await tab.page.screenshot({ path: `${out}/online.png` });
   await tab.page.close();
+  await check("policy-rc.d can forbid the restart", async () => {
+    const before = await currentRun();
+    await onServer("echo exit 101 | install /dev/stdin /usr/sbin/policy-rc.d && dpkg-reconfigure rookery");
+    assert.equal(await currentRun(), before);
+  });
   await check("dpkg-reconfigure changes the name", async () => {
     await onServer("ROOKERY_DOMAIN=other.example.net dpkg-reconfigure rookery");
     await hasCertificate("other.example.net");
