@@ -288,6 +288,8 @@ async fn a_module_stays_closed_to_clients_when_its_release_is_refused_or_gone() 
         ana.ask("queue.join", json!({"queue": "q1"})).await.unwrap_err().code,
         "unavailable"
     );
+    let chat = ana.ask("channel.join", json!({"channel": "world:isle"})).await;
+    assert_eq!(chat.unwrap_err().code, "unavailable");
     for project in [Project::page(1), closed, Project::page(2), Project::page(3)] {
         project.deploy(node).await;
         assert_eq!(refusal().await, "forbidden");

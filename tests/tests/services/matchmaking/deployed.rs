@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use rookery_tests::harness::{SqlConnection, rookery_binary};
+use rookery_tests::harness::{SqlConnection, counter, rookery_binary};
 
 use super::*;
 
@@ -22,24 +22,35 @@ export default class {
 }"#;
 
 /// Runs the binary in the cluster's folder, against its first node, and returns all that it prints.
-async fn command(cluster: &TestCluster, line: &str) -> String {
+async fn try_command(cluster: &TestCluster, line: &str) -> Result<String, String> {
     let mut command = Command::new(rookery_binary());
     command.args(line.split(' ')).current_dir(cluster.dir());
     command.env("ROOKERY_OPS_URL", format!("http://{}", cluster.node(0).ops_address()));
     let output = tokio::task::spawn_blocking(move || command.output()).await;
     let output = output.unwrap().unwrap();
     let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    assert!(output.status.success(), "{printed}");
-    printed
+    if output.status.success() {
+        Ok(printed)
+    } else {
+        Err(printed)
+    }
+}
+
+async fn command(cluster: &TestCluster, line: &str) -> String {
+    try_command(cluster, line).await.unwrap()
 }
 
 async fn deploy(cluster: &TestCluster, settings: &str) -> String {
+    try_deploy(cluster, settings).await.unwrap()
+}
+
+async fn try_deploy(cluster: &TestCluster, settings: &str) -> Result<String, String> {
     if !cluster.dir().join("game.wasm").exists() {
         std::fs::write(cluster.dir().join("match.js"), SCRIPT).unwrap();
         command(cluster, "build match.js --no-compile --out game.wasm").await;
     }
     std::fs::write(cluster.dir().join("world.toml"), settings).unwrap();
-    command(cluster, "deploy game.wasm --config world.toml --no-page").await
+    try_command(cluster, "deploy game.wasm --config world.toml --no-page").await
 }
 
 /// New players, on one node after the other.
@@ -264,4 +275,55 @@ async fn worlds_reads_and_the_right_to_create_follow_the_release_and_no_zone_end
     );
     command(&cluster, "deploy --rollback").await;
     assert_eq!(enter("bay").await, 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn settings_that_do_not_fit_their_modules_are_refused() {
+    let builder = TestCluster::builder(1).set("queues.own.module", "game");
+    let cluster = builder.set("queues.own.max_players", "9").start().await;
+    for (settings, why) in [
+        (queues(&[("duel", "max_players = 9")]), "queues.duel.max_players is 9"),
+        (
+            "modules.gmae.create = 'server'".into(),
+            "modules.gmae.create: the module",
+        ),
+    ] {
+        let printed = try_deploy(&cluster, &settings).await.unwrap_err();
+        assert!(printed.contains(why), "{printed}");
+        assert_eq!(listed(&cluster, 0).await, ["own"]);
+    }
+    let printed = deploy(&cluster, &queues(&[("duel", "max_players = 8")])).await;
+    assert!(printed.contains("queues.own.max_players is 9"), "{printed}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_lets_clients_create_wins() {
+    let cluster = TestCluster::builder(1)
+        .set("modules.game.create", "clients")
+        .start()
+        .await;
+    let printed = deploy(&cluster, "modules.game.create = 'server'").await;
+    assert!(printed.contains("overrides modules.game.create"), "{printed}");
+    let [ana] = guests(&cluster).await;
+    ana.create("game").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_zone_that_does_not_start_leaves_its_world_open() {
+    let cluster = TestCluster::start(1).await;
+    cluster.ops(0).publish(counter()).await;
+    let zones = "[worlds.isle.zones]\nbay = 'counter'\ncave = { module = 'counter', params.refuse = 'no gate' }";
+    deploy(&cluster, zones).await;
+    let [ana, ben] = &guests(&cluster).await;
+    let at = |zone: &str| json!({"world": "isle", "zone": zone});
+    eventually("the other zone is entered", async || {
+        ana.ask("world.enter", at("bay")).await.is_ok()
+    })
+    .await;
+    eventually("the reason is told", async || {
+        let refused = ben.ask("world.enter", at("cave")).await.unwrap_err();
+        assert_eq!(refused.code, "world.not_online");
+        refused.details["why"].as_str().unwrap().contains("no gate")
+    })
+    .await;
 }
