@@ -1307,7 +1307,7 @@ export interface Pushes {
     /** The players who were matched. */
     players: MatchedPlayer[];
   };
-  /** Push. The ticket expired: no match was found in time, the seat was not taken in time, the match ended first, a player joined or left the party, or the party was matched in another queue. */
+  /** Push. The ticket expired: no match was found in time, the seat was not taken in time, the match ended first, a player joined or left the party, the party was matched in another queue, or a deploy changed or removed the queue. */
   "queue.expired": {
     /** The ticket. */
     ticket: string;

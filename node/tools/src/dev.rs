@@ -132,7 +132,7 @@ impl Publisher {
             shared_cache_dir: Some(config.engines_dir()),
         };
         Ok(Self {
-            engine: Engine::with_match_memory(caches, config.limits.match_memory.bytes())?,
+            engine: Engine::with_branch_hints(caches, config.limits.match_memory.bytes(), config.node.branch_hints)?,
             token: rookery_server::ops_token(config).map(str::to_owned),
             client: None,
         })

@@ -120,7 +120,7 @@ pub enum QueueMessage {
         players: Vec<MatchedPlayer>,
     },
     /// The ticket expired: no match was found in time, the seat was not taken in time, the match ended first, a player
-    /// joined or left the party, or the party was matched in another queue.
+    /// joined or left the party, the party was matched in another queue, or a deploy changed or removed the queue.
     Expired {
         /// The ticket.
         ticket: TicketId,

@@ -17,7 +17,9 @@ pub(super) async fn run<F>(writer: &Writer<F>, progress: &Progress) {
     loop {
         due.tick().await;
         let unix_ms = context.unix_ms();
-        if unix_ms > progress.last_timer_unix_ms.load(Ordering::Relaxed) || writer.executor.owned() == 0 {
+        if unix_ms > progress.last_timer_unix_ms.load(Ordering::Relaxed)
+            || writer.executor.count(|listing| listing.is_saved) == 0
+        {
             continue;
         }
         match context.store().note_run_time(context.local(), unix_ms).await {
