@@ -602,6 +602,18 @@ impl Operations for Operator {
         self.deployer.as_deref().ok_or_else(none)
     }
 
+    fn uncertified_domains(&self) -> Vec<String> {
+        let views = self
+            .certificates
+            .as_deref()
+            .map(Certificates::views)
+            .unwrap_or_default();
+        let lacking = views
+            .into_iter()
+            .filter(|view| view.expired || view.expires_at.is_none());
+        lacking.flat_map(|view| view.domains).collect()
+    }
+
     fn social(&self) -> Option<&Social> {
         Some(&self.parts.services.social)
     }

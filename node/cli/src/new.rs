@@ -104,7 +104,9 @@ pub(super) enum BadArgument {
         "there is no SDK in {0}: --sdk takes the directory that has the Cargo.toml of rookery-sdk, or a version such as 0.1"
     )]
     NoSdk(String),
-    #[error("{0} has no match.ts: name a script or a component, or begin with `rookery new NAME --lang ts`")]
+    #[error(
+        "{0} has no match.ts: go to the project's top folder, name a script or a component, or begin with `rookery new NAME --lang ts`"
+    )]
     NoProject(String),
     #[error("there is no file or directory {0}; a server is named with --ops")]
     NoPath(String),

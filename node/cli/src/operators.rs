@@ -101,7 +101,7 @@ impl Add {
         }
         say(made.token);
         let (name, classes) = (&made.operator.name, classes(&made.operator));
-        eprintln!("rookery: the token of {name} has {classes}. Keep it: it is never shown again");
+        eprintln!("rookery: the token of {name} has these classes: {classes}. Keep it: it is never shown again");
         Ok(())
     }
 }

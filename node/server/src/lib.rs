@@ -152,6 +152,9 @@ async fn live(config: Config, up: oneshot::Sender<Addresses>, orders: Orders) ->
     let listeners = Listeners::bind(&config).await?;
     let optional = sockets::Optional::bind(&config, listeners.client.local_addr()?).await?;
     let addresses = listeners.addresses(config.node_name().to_string())?;
+    if let Ok(dir) = std::path::absolute(&config.node.data_dir) {
+        tracing::info!(dir = %dir.display(), is_new = !dir.exists(), "the node keeps its data here (--data-dir)");
+    }
     std::fs::create_dir_all(&config.node.data_dir)
         .with_context(|| format!("cannot create {} (node.data_dir)", config.node.data_dir.display()))?;
     let metrics = Metrics::new();

@@ -114,6 +114,11 @@ pub trait Operations: Send + Sync + 'static {
         Err(Refusal::new(ErrorCode::Unavailable, "no releases are served here"))
     }
 
+    /// The domains of which ACME has brought no valid certificate.
+    fn uncertified_domains(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Declares a node dead that will not return.
     fn forget_node(&self, name: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
     fn modules(&self) -> impl Future<Output = Result<ModulesView, Refusal>> + Send;

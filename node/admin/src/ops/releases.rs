@@ -103,7 +103,13 @@ async fn deploy<O: Operations>(
 ) -> Answer<Activated> {
     let request = read_large(body).await?;
     let Extension(HungUp(hung_up)) = hung_up.unwrap_or_default();
-    Ok(Json(node.deployer()?.deploy(request, &author, &hung_up).await?))
+    let mut activated = node.deployer()?.deploy(request, &author, &hung_up).await?;
+    let domains = node.uncertified_domains().join(", ");
+    if !domains.is_empty() {
+        let warning = format!("players cannot connect until {domains} has a certificate: see `rookery status`");
+        activated.warnings.push(warning);
+    }
+    Ok(Json(activated))
 }
 
 async fn roll_back<O: Operations>(

@@ -32,7 +32,7 @@ pub(super) async fn connect(
     index: usize,
     received: mpsc::Sender<(usize, Received)>,
 ) -> anyhow::Result<Rookery> {
-    let host = host(url)?;
+    let host = origin(url)?;
     let tap = Tap::new(move |tapped| {
         let what = match tapped {
             Tapped::Opening => return true,
@@ -44,7 +44,7 @@ pub(super) async fn connect(
         };
         received.try_send((index, what)).is_ok()
     });
-    let client = Rookery::connect(format!("http://{host}")).tap(tap);
+    let client = Rookery::connect(host.clone()).tap(tap);
     let client = if options.state { client.synced_state() } else { client };
     let Some(token) = token else {
         let signed_in = tokio::time::timeout(options.within, client.guest(name)).await;
@@ -60,10 +60,21 @@ pub(super) async fn connect(
 /// The URL is not that of a client listener. Nothing was sent.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum BadUrl {
-    #[error("`{0}://` is not spoken here; give ws://host:port of a node's client listener")]
+    #[error("`{0}://` is not spoken here; give ws://host:port or https://host of a node's client listener")]
     Scheme(String),
-    #[error("`{0}` has no host and port; give ws://host:port of a node's client listener")]
+    #[error("`{0}` has no host and port; give ws://host:port or https://host of a node's client listener")]
     Host(String),
+}
+
+/// The URL for the client library. One with TLS needs no port.
+fn origin(url: &str) -> Result<String, BadUrl> {
+    match url.split_once("://") {
+        Some(("wss" | "https", rest)) => match rest.split('/').next() {
+            None | Some("") => Err(BadUrl::Host(url.into())),
+            Some(host) => Ok(format!("https://{host}")),
+        },
+        _ => Ok(format!("http://{}", host(url)?)),
+    }
 }
 
 /// Extracts `host:port` from a URL as people write it.
@@ -98,8 +109,10 @@ mod tests {
             assert_eq!(host(url).unwrap(), "127.0.0.1:7700", "{url}");
         }
         assert_eq!(host(":7700").unwrap(), "127.0.0.1:7700");
-        for url in ["", "wss://a:1", "ws://a", "a:", ":", "a:70000"] {
-            assert!(host(url).is_err(), "{url}");
+        assert_eq!(origin("wss://a:1/v1/ws").unwrap(), "https://a:1");
+        assert_eq!(origin("https://a/").unwrap(), "https://a");
+        for url in ["", "ftp://a:1", "wss://", "ws://a", "a:", ":", "a:70000"] {
+            assert!(origin(url).is_err(), "{url}");
         }
     }
 }

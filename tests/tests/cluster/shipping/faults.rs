@@ -146,3 +146,22 @@ async fn a_changing_file_a_redirect_and_a_wrong_port_each_stop_a_deploy_with_the
         .fails("https://HOST for the public port");
     assert!(desk.active().await.is_null());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deploy_warns_while_the_domain_has_no_certificate() {
+    let silent_authority = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let desk = Desk::with(|spec| {
+        spec.set("tls.acme.domains", "play.example.net");
+        spec.set(
+            "tls.acme.directory",
+            format!("https://{}/dir", silent_authority.local_addr().unwrap()),
+        );
+        spec.set("listen.http", "off");
+        spec.set("listen.datagrams", "off");
+    })
+    .await;
+    desk.write_site(0);
+    desk.run("deploy --page site")
+        .await
+        .ok("until play.example.net has a certificate");
+}
