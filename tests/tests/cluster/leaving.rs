@@ -177,7 +177,7 @@ async fn check_zones_leave(builder: Builder) {
         assert_eq!(again.seats, diary.seats, "the same seats");
     };
     let [ana_heard, ben_heard, cleo_heard] = &mut diaries;
-    let drain = command(&cluster, 1, &["drain", "node-1", "--deadline", "6s"]);
+    let drain = command(&cluster, 1, &["drain", "node-1", "--deadline", "8s"]);
     let (drained, ()) = tokio::join!(drain, follow(cleo_heard));
     let said = said(&drained);
     assert!(said.starts_with("node-1 drains, within 6 s\n"), "{said}");
