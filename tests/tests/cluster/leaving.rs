@@ -180,7 +180,7 @@ async fn check_zones_leave(builder: Builder) {
     let drain = command(&cluster, 1, &["drain", "node-1", "--deadline", "8s"]);
     let (drained, ()) = tokio::join!(drain, follow(cleo_heard));
     let said = said(&drained);
-    assert!(said.starts_with("node-1 drains, within 6 s\n"), "{said}");
+    assert!(said.starts_with("node-1 drains, within 8 s\n"), "{said}");
     assert!(said.ends_with("node-1 is gone\n"), "{said}");
     assert_eq!(cluster.node_mut(0).exited(Duration::from_secs(5)).await.code(), Some(0));
 
