@@ -129,6 +129,7 @@ impl Operations for Node {
         Ok(ClusterView {
             silent: Vec::new(),
             certificates: Vec::new(),
+            release: None,
             lost_writes: Vec::new(),
             differing: Vec::new(),
             cluster: "rookery".into(),
