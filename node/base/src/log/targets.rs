@@ -28,6 +28,7 @@ const PATHS: &[(&str, &str)] = &[
     ("rookery_hosting", "rookery::hosting"),
     ("rookery_load", "rookery::tools::load"),
     ("rookery_executor", "rookery::hosting::owner"),
+    ("rookery_releases", "rookery::releases"),
     ("rookery_server", "rookery::node"),
     ("rookery_services", "rookery::services"),
     ("rookery_session", "rookery::players::session"),
