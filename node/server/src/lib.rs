@@ -528,11 +528,14 @@ impl Node {
         if stop.is_some() && parking::Stop::parks(&matches) {
             hub.notify_parking();
         }
-        let mut nodes = member.other_urls();
-        for session in hub.sessions().all() {
-            session.send_on(reason, 0, next_order(&mut nodes));
-            session.outbox().close(Close::GOING_AWAY);
-        }
+        let send_players_on = || {
+            let mut nodes = member.other_urls();
+            for session in hub.sessions().all() {
+                session.send_on(reason, 0, next_order(&mut nodes));
+                session.outbox().close(Close::GOING_AWAY);
+            }
+        };
+        send_players_on();
         if let Some(stop) = stop {
             // No timeout is needed: this stops by itself at the drain's deadline, plus the store's timeout for one statement. Resigning
             // runs beside it, so that it takes none of that time.
@@ -546,6 +549,8 @@ impl Node {
         } else {
             matches.seal();
         }
+        // Sessions that were still opening have not heard of the stop.
+        send_players_on();
         let stopped = async {
             tokio::time::sleep(Duration::from_millis(100)).await;
             if !is_store_current {
