@@ -15,7 +15,7 @@ bench_restart() {
         row 'from SIGTERM until the last exit' "$nodes" warm_stop_s s
         for cache in warm cold; do
             row "$cache code cache: from the start until ready" "$nodes" "${cache}_ready_s" s
-            row "$cache code cache: until every player has had a turn" "$nodes" "${cache}_play_s" s most:10
+            row "$cache code cache: until every player has seen a new move" "$nodes" "${cache}_play_s" s most:10
         done
         echo
     done

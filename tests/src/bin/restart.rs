@@ -24,8 +24,9 @@ async fn main() {
         let began = Instant::now();
         tables.start_again().await;
         figures[format!("{cache}_ready_s")] = began.elapsed().as_secs_f64().into();
-        tables.all_play().await;
+        tables.all_see_a_move(began).await;
         figures[format!("{cache}_play_s")] = began.elapsed().as_secs_f64().into();
+        tables.all_play().await;
     }
     println!("{figures}");
 }

@@ -37,7 +37,7 @@ impl Size {
     pub const FULL: Self = Self {
         matches: 500,
         players_per_match: 4,
-        thinking: Duration::from_millis(250),
+        thinking: Duration::from_secs(1),
         scripts: DURABILITIES,
     };
 }
@@ -59,6 +59,7 @@ struct Seen {
     fate: Fate,
     /// The last number that the match has said.
     count: u64,
+    heard_at: Option<Instant>,
     paused_for: Option<String>,
     /// When the match last acknowledged an input of this player.
     played_at: Option<Instant>,
@@ -177,6 +178,14 @@ impl Tables {
         }
     }
 
+    /// Waits until everybody's pause is over, and they have seen a move since this time.
+    pub async fn all_see_a_move(&self, since: Instant) {
+        self.until_all("see a move", |seen| {
+            seen.heard_at > Some(since) && seen.paused_for.is_none()
+        })
+        .await;
+    }
+
     /// Waits until everybody has had another turn.
     ///
     /// # Panics
@@ -275,6 +284,7 @@ async fn play(table: &Match, place: u64, size: Size, seen: &Mutex<Seen>) -> anyh
                     "after {count} came {said}"
                 );
                 seen().count = next;
+                seen().heard_at = Some(Instant::now());
             }
             Some(Event::Waiting(why)) => seen().paused_for = why,
             Some(Event::Reset { .. }) => {

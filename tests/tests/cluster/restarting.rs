@@ -76,8 +76,8 @@ async fn after_a_kill_in_the_middle_of_parking_each_match_continues_or_is_report
     let small = Size {
         matches: 102,
         players_per_match: 2,
+        thinking: Duration::from_millis(250),
         scripts: &[],
-        ..Size::FULL
     };
     let size = scaled(small, Size::FULL);
     let mut tables = Tables::start(TestCluster::builder(1), size).await;
