@@ -62,8 +62,8 @@ async fn a_timer_by_name_outlasts_an_upgrade_and_the_death_of_all_nodes() {
 const QUIET: &str = r#"
 export default class {
   static manifest = { name: "NAME", version: "1.0.0", durability: "stored" };
-  start(ctx) { ctx.after(86_400_000, "turn"); }
-  turn() {}
+  start(ctx) { ctx.setTimer(1, 86_400_000); }
+  timer() {}
   message() {}
   signal(ctx, { reason }) { if (reason === "restored") this.restoredMs = ctx.nowMs; }
   join(ctx) { ctx.send("everyone", { restoredMs: this.restoredMs }); }
