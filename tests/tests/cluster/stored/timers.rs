@@ -94,12 +94,13 @@ async fn the_clock_of_a_quiet_match_survives_a_move_and_a_crash() {
         }
         matches.push(id);
     }
-    cluster.node_mut(0).kill();
     // Notes are at least 300 ms apart.
     let notes = async || cluster.ops(1).metric(NOTES).await.unwrap_or(0.0);
     let before = notes().await;
     eventually("three seconds pass", async || notes().await >= before + 13.0).await;
+    cluster.node_mut(0).kill();
     cluster.node_mut(1).kill();
+    cluster.restart(0).await;
     cluster.restart(1).await;
     for id in matches {
         let ben = cluster.node(1).guest(Encoding::Json).await;
