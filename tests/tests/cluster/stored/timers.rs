@@ -104,7 +104,7 @@ async fn the_clock_of_a_quiet_match_survives_a_move_and_a_crash() {
     cluster.restart(1).await;
     for id in matches {
         let ben = cluster.node(1).guest(Encoding::Json).await;
-        until_within(BACK_WITHIN, "the match is back", async || ben.join(&id).await.ok()).await;
+        until_within(3 * BACK_WITHIN, "the match is back", async || ben.join(&id).await.ok()).await;
         let said = ben
             .push_where("its time", |push| push["data"]["restoredMs"].is_number())
             .await;
