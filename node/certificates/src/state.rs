@@ -1,4 +1,4 @@
-//! What the nodes share about certificates, as it is stored. The rules are in `schedule`. Times are Unix milliseconds by the database's clock.
+//! The stored ACME state that all nodes share. The rules are in `schedule`. Times are Unix milliseconds by the database's clock.
 //!
 //! Types with a private key have no `Debug`. A new field needs a default, because two versions share the state during an upgrade.
 
@@ -43,7 +43,7 @@ pub(crate) struct StoredAccount {
     pub contact: Vec<String>,
 }
 
-/// What a certificate is wanted for. Nodes with equal subjects share one.
+/// The authority and the domains of a certificate. Nodes with equal subjects share one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Subject {
     pub directory: String,

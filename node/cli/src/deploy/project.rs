@@ -13,7 +13,7 @@ use rookery_tools::script::{self, Script};
 use crate::compiling::{CompileOption, with_progress};
 use crate::new::BadArgument;
 
-/// What a project's configuration may be called.
+/// The file names of a project's configuration.
 const CONFIGS: [&str; 2] = ["world.toml", "rookery.toml"];
 
 #[derive(Debug, clap::Args)]

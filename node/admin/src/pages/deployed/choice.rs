@@ -13,7 +13,7 @@ use crate::pages::answer::{FOR_GOOD, INDEX, PRIVATE, REVALIDATED, has_hashed_nam
 /// A page with more files gets the cookie whatever their names, which keeps a request cheap.
 const NAMES_SCANNED_MAX: usize = 256;
 
-/// What a request asks for.
+/// The parts of a request that decide which file answers it.
 #[derive(Debug)]
 pub(super) struct Wanted<'a> {
     pub(super) path: &'a str,

@@ -14,7 +14,7 @@ use rookery_platform::paths;
 use rookery_protocol::Digest;
 use rookery_releases::manifest::{CHUNK_BYTES, sha256};
 
-/// What is left free for the database and the logs, or a twentieth of a small disk.
+/// The disk space that stays free for the database and the logs. On a small disk it is a twentieth.
 const RESERVE_BYTES: u64 = 256 << 20;
 
 /// Chunks with their lengths.

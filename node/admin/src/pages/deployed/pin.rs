@@ -40,7 +40,7 @@ impl fmt::Display for ReleaseId {
     }
 }
 
-/// What a request is for.
+/// The kind of a request, which decides whether the active release or that of the cookie answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
     /// A browser opens a document, and so moves to the active release.
