@@ -104,6 +104,17 @@ async function goOnline(stage, { out }) {
     assert.equal(new URL(tab.page.url()).origin, `https://${NAME}`);
     assert.deepEqual(tab.complaints, []);
   });
+  await check("commands reach the public port over TLS, where a token of the class `release` deploys and does nothing else", async () => {
+    await onServer("echo ROOKERY_RELEASES__PUBLIC=true >> /etc/rookery/environment && systemctl restart rookery");
+    await succeeds(() => onServer("rookery health"));
+    const [token] = /rookery_op_[\w-]+/.exec(await onServer("rookery operator add ci --class release"));
+    const rookery = `cd swarm && SSL_CERT_FILE=../root.pem ROOKERY_OPS_TOKEN=${token} rookery`;
+    appendFileSync(`${shop.dir}/swarm/client/index.html`, "<!-- second -->\n");
+    assert.match(await shop.run(`${rookery} deploy --ops https://${NAME}`), /release 2/);
+    await assert.rejects(shop.run(`${rookery} status --ops https://${NAME}`), /USER@HOST/);
+    assert.match(await shop.run(`${rookery} call --url https://${NAME} match.list`), new RegExp(seat.split(" ")[0]));
+    assert.equal(await playsOn(tab), seat);
+  });
   await check("the package is installed again under play, and the match continues", async () => {
     const before = await currentRun();
     await onServer("apt install -y --reinstall ./rookery.deb");

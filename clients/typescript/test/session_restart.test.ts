@@ -62,6 +62,15 @@ test("a drain is a pause only when no other node takes the session", () => {
   }
 });
 
+test("a client that was still connecting when the node stopped learns of it from the close code", () => {
+  const talk = Conversation.seated();
+  talk.cut();
+  talk.step({ type: "connected", socket: talk.socket });
+  talk.cut(1001, "going_away");
+  assert.ok(fail(talk, 10) <= 2000);
+  assert.deepEqual(talk.heard.slice(2), ["retrying", "waiting"]);
+});
+
 test("a client that was away when the drain began learns of it from the refusal", () => {
   const talk = Conversation.seated();
   talk.push({ ...PARKED, why: "owner" });

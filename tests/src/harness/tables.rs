@@ -61,6 +61,7 @@ struct Seen {
     count: u64,
     heard_at: Option<Instant>,
     paused_for: Option<String>,
+    was_reset: bool,
     /// When the match last acknowledged an input of this player.
     played_at: Option<Instant>,
 }
@@ -147,7 +148,8 @@ impl Tables {
             assert!(self.cluster.node_mut(node).exited(PATIENCE).await.success());
         }
         let took = began.elapsed();
-        self.until_all("see a pause", |seen| seen.paused_for.is_some()).await;
+        self.until_all("see a pause", |seen| seen.paused_for.is_some() && !seen.was_reset)
+            .await;
         took
     }
 
@@ -288,6 +290,7 @@ async fn play(table: &Match, place: u64, size: Size, seen: &Mutex<Seen>) -> anyh
             }
             Some(Event::Waiting(why)) => seen().paused_for = why,
             Some(Event::Reset { .. }) => {
+                seen().was_reset = true;
                 table.send(json!("0")).await?;
                 return Ok(Fate::Restored);
             }

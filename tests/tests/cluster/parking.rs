@@ -384,3 +384,52 @@ async fn the_clock_of_a_match_stands_still_while_its_claim_waits_for_the_databas
     runs(&cluster, 0, &id).await;
     assert!(began_ms(&cluster).await >= before + away_ms);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_player_who_is_sent_on_to_a_node_that_stops_too_keeps_their_seat() {
+    let mut cluster = TestCluster::start(2).await;
+    let file = cluster.dir().join("parlour.js");
+    std::fs::write(&file, PARLOUR).unwrap();
+    publish_script(&cluster, file).await;
+    let id = create_on(&cluster, "parlour", 0).await;
+    let ana = seated(&cluster, 0, &id).await;
+    // Node 1 is slow to say that it stops.
+    cluster.node_mut(1).stop();
+    for node in [1, 0] {
+        cluster.node_mut(node).terminate();
+    }
+    ana.push_of("session.going_away").await;
+    drop(ana);
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    cluster.node_mut(1).cont();
+    for node in [0, 1] {
+        assert!(cluster.node_mut(node).exited(PATIENCE).await.success());
+    }
+    cluster.node_mut(0).next_life().set("cluster.seeds", "");
+    cluster.restart(0).await;
+    assert_eq!(runs(&cluster, 0, &id).await["players"], 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_match_continues_after_a_player_was_erased_while_it_was_parked_and_its_image_goes() {
+    let mut cluster = TestCluster::start(1).await;
+    cluster.ops(0).publish(&tape("1.0.0").component()).await;
+    let id = create_on(&cluster, "tape", 0).await;
+    let ana = seated(&cluster, 0, &id).await;
+    taped(&ana, &id, 1).await;
+    let mut database = keep_parked(&cluster, &id).await;
+    stop(&mut cluster, &[0], Signal::TERM).await;
+    cluster.restart(0).await;
+    command(&cluster, 0, &format!("player erase {}", ana.player())).await;
+    database.run("drop trigger kept").await;
+
+    runs(&cluster, 0, &id).await;
+    let resume = json!({"resume": {"token": ana.opened()["resume_token"], "matches": {&id: 0}}});
+    let back = Client::try_open_with(cluster.node(0).client_address(), Encoding::Json, resume).await;
+    assert!(back.is_err());
+    assert_eq!(taped(&seated(&cluster, 0, &id).await, &id, 2).await, "12");
+    eventually("its image is deleted", async || {
+        database.number("select count(*) from parked").await == 0
+    })
+    .await;
+}

@@ -182,6 +182,24 @@ async fn a_large_page_is_sent_once_and_each_node_reads_it_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_node_far_from_the_database_takes_a_release_and_serves_it() {
+    let (mut cluster, site) = (TestCluster::builder(1).postgres().start().await, Site::new());
+    let _proxy = cluster
+        .restart_behind_proxy(0, Duration::from_millis(scaled(10, 50)))
+        .await;
+    site.write_version(1);
+    for index in 0..scaled(50, 5_000) {
+        site.write(&format!("page/art/{index}.bin"), noise(40_000));
+    }
+    let (node, began) = (cluster.node(0), Instant::now());
+    site.deploy(node, PAGE).await;
+    println!("deployed after {:.1?}", began.elapsed());
+    has_its_files(node, &get(node, "/", OPENS).await).await;
+    println!("served after {:.1?}", began.elapsed());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_release_is_served_as_a_folder_is_and_no_path_leaves_it() {
     let (mut cluster, site) = (TestCluster::start(1).await, Site::new());
     let node = cluster.node(0);

@@ -275,7 +275,8 @@ async fn the_routes_of_releases_upgrade_only_its_own_matches_and_only_to_its_ver
 async fn a_module_stays_closed_to_clients_when_its_release_is_refused_or_gone() {
     let mut cluster = TestCluster::start(1).await;
     let mut closed = Project::game(1);
-    closed.settings += &format!("[modules.{MODULE}]\ncreate = 'server'");
+    let key = format!("[modules.{MODULE}]\ncreate = 'server'");
+    closed.settings += &key;
     closed.deploy(cluster.node(0)).await;
     cluster.node_mut(0).kill();
     let mut sql = SqlConnection::open(cluster.store_url()).await;
@@ -290,7 +291,15 @@ async fn a_module_stays_closed_to_clients_when_its_release_is_refused_or_gone() 
     );
     let chat = ana.ask("channel.join", json!({"channel": "world:isle"})).await;
     assert_eq!(chat.unwrap_err().code, "unavailable");
-    for project in [Project::page(1), closed, Project::page(2), Project::page(3)] {
+    let mut only_its_key = Project::page(3);
+    only_its_key.settings += &key;
+    for project in [
+        Project::page(1),
+        closed,
+        Project::page(2),
+        only_its_key,
+        Project::page(4),
+    ] {
         project.deploy(node).await;
         assert_eq!(refusal().await, "forbidden");
     }

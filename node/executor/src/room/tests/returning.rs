@@ -1,5 +1,6 @@
 //! What a room keeps for a client that comes back.
 
+use rookery_protocol::output::Body;
 use rookery_protocol::peer::{Asked, Returning};
 
 use super::*;
@@ -72,4 +73,59 @@ fn a_slow_copy_of_a_refused_join_does_not_take_the_seat_from_the_newer_connectio
         assert_eq!(ask(now_ms, older, 1, ago_ms, over), holder, "at {now_ms}");
     }
     assert_ne!(ask(1_100, older, 2, 1, Some(1)), holder, "its next join is the newest");
+}
+
+/// Has a player of the gateway `a` come back. Returns whether they continue without a reset, and whether the logic was asked for a view.
+fn come_back(room: &mut Room, now_ms: u64, who: u64, seq: u64) -> (bool, bool) {
+    let request = JoinRequest {
+        req: 100 + who,
+        attachment: attachment(100 + who, "a"),
+        returning: Some(Returning {
+            seq,
+            session: Some(SessionId::from_u128(who.into())),
+            keeps_seat: true,
+        }),
+        ..join_request("a", who)
+    };
+    frames(room);
+    say(room, now_ms, "a", UpBody::Join(Box::new(request)));
+    let told = items(&frames(room), "a");
+    let continues = |item: &Item| matches!(item, Item::Output(output) if matches!(&output.body, Body::Joined(joined) if joined.since.is_some()));
+    (told.iter().any(continues), data(&told).contains(&"view".into()))
+}
+
+#[test]
+fn a_client_that_comes_back_to_a_quiet_match_gets_what_it_missed_or_a_full_view() {
+    let guest = Guest::new("quiet")
+        .on("message", "(call $send_all @'1')")
+        .on("resync", "(call $send_all @'view')");
+    let engine = Engine::new(EngineConfig::default()).unwrap();
+    let module = engine.compile(&guest.component()).unwrap();
+    // Outputs at first and two minutes later. In the last case the answer itself pushes a missed one out of the ring.
+    for (early, late, continues) in [
+        (1, 0, true),
+        (1, 1, true),
+        (200, 0, true),
+        (200, 1, false),
+        (4_096, 0, false),
+    ] {
+        let mut room = room_of(&module);
+        let (seat, _) = (join(&mut room, "a", 1), join(&mut room, "a", 2));
+        let seq = room.game().part().last_seq();
+        for n in 1..=early + late {
+            let input = UpBody::Input {
+                seat,
+                attachment: 1,
+                n,
+                id: None,
+                data: Bytes::from_static(b"1"),
+            };
+            say(&mut room, if n > early { 120_000 } else { 0 }, "a", input);
+            frames(&mut room);
+        }
+        for who in [1, 2] {
+            let outcome = come_back(&mut room, 120_000, who, seq);
+            assert_eq!(outcome, (continues, !continues), "{early} {late} {who}");
+        }
+    }
 }
