@@ -289,3 +289,17 @@ static TLS: LazyLock<TlsConnector> = LazyLock::new(|| {
     let config = config.with_root_certificates(Arc::clone(&ROOTS)).with_no_client_auth();
     TlsConnector::from(Arc::new(config))
 });
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_socket_that_has_ended_is_not_given_up_before_its_last_events_are_taken() {
+        let ((events, mut heard), mut tasks) = (mpsc::channel(1), JoinSet::new());
+        let socket = Socket::open(SocketId(1), "no URL".into(), None, Encoding::Json, events, &mut tasks);
+        tasks.join_next().await;
+        assert!(socket.send(Bytes::new()));
+        assert!(matches!(heard.recv().await, Some((_, SocketEvent::Closed { .. }))));
+    }
+}
