@@ -94,9 +94,9 @@ impl Socket {
         }
     }
 
-    /// Sends a frame. Returns whether there was room for it.
+    /// Sends a frame. Returns false if too many wait. A socket that has ended drops it, and reports its end after the node's last frames.
     pub(crate) fn send(&self, frame: Bytes) -> bool {
-        self.out.try_send(frame).is_ok()
+        !matches!(self.out.try_send(frame), Err(mpsc::error::TrySendError::Full(_)))
     }
 
     /// Takes the node's offer of datagrams.

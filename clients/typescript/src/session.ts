@@ -359,6 +359,7 @@ export class Session implements SeatHost {
     if (code === 1008 && why === "signed_out") {
       return this.#stop(reason("unauthenticated", "the player signed out", { reason: "signed_out" }));
     }
+    if (code === 1001 && why === "going_away") this.#link.drained();
     if (code === 1009) this.#dropLargest();
     this.#lose();
   }

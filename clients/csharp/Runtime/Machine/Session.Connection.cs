@@ -149,6 +149,7 @@ namespace Rookery.Machine
             }
             else
             {
+                if (code == 1001 && why == "going_away") link.Drained();
                 if (code == 1009) DropLargest();
                 Lose();
             }
