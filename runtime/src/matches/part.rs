@@ -513,7 +513,7 @@ impl HostPart {
         (missed.len() <= MISSED_MAX && payload_bytes(&missed) <= MISSED_BYTES_MAX).then_some(missed)
     }
 
-    /// Drops outputs that are too old. Call it after each event with outputs.
+    /// Drops outputs that are too old.
     pub(crate) fn expire_outputs(&mut self) {
         self.ring.expire(self.now_ms, self.droppable_to());
     }

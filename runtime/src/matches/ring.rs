@@ -30,6 +30,9 @@ const OUTPUT_OVERHEAD_BYTES: usize = 128;
 /// player was kicked, or that the match is over.
 const KEPT_MS: u64 = 60_000;
 
+/// A ring this small keeps older outputs too. A client resumes from the last one that it has heard, which in a quiet match is old.
+const QUIET_BYTES: usize = 8 << 10;
+
 /// The last outputs are kept even if every gateway has them: a client whose socket died a while ago has not, and a
 /// recording shows them beside those of its replay. At least this many, and more as long as they are small and young.
 pub const CONFIRMED_MAX: usize = 256;
@@ -75,7 +78,7 @@ impl Ring {
     /// Drops outputs up to `seq` that are too old for any gateway to ask for them.
     pub fn expire(&mut self, now_ms: u64, seq: u64) {
         let is_expired = |output: &Arc<Output>| output.seq <= seq && now_ms.saturating_sub(output.at_ms) > KEPT_MS;
-        while self.outputs.front().is_some_and(is_expired) {
+        while self.bytes > QUIET_BYTES && self.outputs.front().is_some_and(is_expired) {
             self.drop_oldest();
         }
     }

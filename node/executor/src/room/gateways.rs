@@ -272,7 +272,13 @@ impl Room {
             },
         };
         self.apply(now_ms, event, out);
+        // The answer itself may have pushed a missed output out of a full ring.
+        let needs_view = resumed_from.is_some_and(|since| self.game.part().since(since).is_none());
         self.run_follow_ups(now_ms, out);
+        if needs_view {
+            self.apply(now_ms, Event::Resync { seat, attach: None }, out);
+            self.run_follow_ups(now_ms, out);
+        }
     }
 
     /// When the client of the seat's current connection asked for the seat.

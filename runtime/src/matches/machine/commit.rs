@@ -50,6 +50,10 @@ impl Match {
         host.call.undo.clear();
         host.sync_state(&event, outcome, applied);
         host.number_outputs(&mut applied.outputs, applied.step.as_ref().map(|step| step.seq));
+        // A player who rejoins is about to get what they have missed, and after a restart the others follow.
+        if !applied.outputs.is_empty() && !matches!(event, Event::Rejoin { .. }) {
+            host.part.expire_outputs();
+        }
         host.post_effects(&mut applied.effects);
         let depth = host.call.depth + 1;
         host.part.pending.extend(
@@ -128,9 +132,6 @@ impl HostState {
         };
         outputs.extend(self.call.outputs.drain(..).map(number));
         self.part.outputs += u64::from(step_seq == Some(self.part.next_seq()));
-        if !outputs.is_empty() {
-            self.part.expire_outputs();
-        }
     }
 
     fn post_effects(&mut self, effects: &mut Vec<(EffectId, Effect)>) {
