@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use futures_util::FutureExt;
+use futures_util::{FutureExt, StreamExt, stream};
 use rookery_base::clock::boot_ms;
 use rookery_base::metrics::{ModuleFault, ModuleWork};
 use rookery_boxed::boxed;
@@ -24,6 +24,9 @@ const ASK_EVERY: Duration = Duration::from_secs(5);
 /// How often the list of publications is read even if nothing is new, to drop modules that no match uses any more.
 const LOOK_EVERY: Duration = Duration::from_secs(60);
 
+/// Modules that a starting node compiles side by side. No match runs yet, and scripts wait for the one that compiles their engine.
+const IN_USE_AT_ONCE: usize = 4;
+
 /// Compiles the modules of the cluster's live matches, the most used first, so that this node can be given any of them at once. `progress`
 /// gets how many are done, and of how many. A module that cannot be used here is passed over.
 pub async fn compile_in_use(modules: &Modules, mut progress: impl FnMut(usize, usize)) {
@@ -31,14 +34,16 @@ pub async fn compile_in_use(modules: &Modules, mut progress: impl FnMut(usize, u
     let mut live: Vec<(Digest, u64)> = live.unwrap_or_default().into_iter().collect();
     live.sort_by_key(|(_, matches)| std::cmp::Reverse(*matches));
     live.truncate(super::COMPILED_MAX / 2);
-    for (done, (digest, _)) in live.iter().enumerate() {
-        progress(done, live.len());
-        if let Err((_, refusal)) = modules
-            .load_for(*digest, Purpose::RunningMatch, ModuleWork::Ahead)
-            .await
-        {
+    let compile = |(digest, _): (Digest, u64)| async move {
+        if let Err((_, refusal)) = modules.load_for(digest, Purpose::RunningMatch, ModuleWork::Ahead).await {
             tracing::warn!(%digest, %refusal, "a module that live matches use was not compiled");
         }
+    };
+    let all = live.len();
+    let mut compiling = stream::iter(live).map(compile).buffer_unordered(IN_USE_AT_ONCE);
+    for done in 0..all {
+        progress(done, all);
+        compiling.next().await;
     }
 }
 
