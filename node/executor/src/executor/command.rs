@@ -84,6 +84,8 @@ pub(super) enum EachMatch {
     Save {
         begun: mpsc::UnboundedSender<()>,
     },
+    /// The node drains, and all others may do so too: end no grace period.
+    HoldSeats,
     /// The node stops: suspend the match, and name it with the number of its people if it is to be parked.
     Suspend {
         found: mpsc::UnboundedSender<(MatchId, u32)>,

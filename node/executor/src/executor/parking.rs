@@ -10,6 +10,11 @@ use super::Executor;
 use super::command::{ControlCommand, EachMatch, ParkingCommand, SuspendedMatch};
 
 impl Executor {
+    /// Has all matches keep the seats of absent players for a while.
+    pub fn hold_seats(&self) {
+        self.send_all(EachMatch::HoldSeats);
+    }
+
     /// Suspends all matches for good, also those that arrive later. Returns the ones to be parked, each with the number of its people.
     pub async fn suspend_all(&self) -> Vec<(MatchId, u32)> {
         self.threads.is_suspended.store(true, Ordering::Release);

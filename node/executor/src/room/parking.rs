@@ -20,11 +20,16 @@ pub const PARKED_TOO_LONG: &str = "parked_too_long";
 const SEATS_HELD_MS: u64 = 30_000;
 
 impl Room {
+    /// Lets no grace period end for a while, because the players may find no node that takes them.
+    pub(crate) fn hold_seats(&mut self, now_ms: u64) {
+        self.seats_held_until_ms = now_ms + SEATS_HELD_MS;
+        // One player must not confirm outputs away that the others have missed.
+        self.keeps_outputs_until_ms = self.seats_held_until_ms;
+    }
+
     /// Continues a parked match with the inputs that waited, in place of [`Room::release`].
     pub(crate) fn unpark(&mut self, now_ms: u64, inputs: &[UpBody], out: &mut Vec<RoomEffect>) {
-        self.seats_held_until_ms = now_ms + SEATS_HELD_MS;
-        // The first player to return must not confirm outputs away that the others have missed.
-        self.keeps_outputs_until_ms = self.seats_held_until_ms;
+        self.hold_seats(now_ms);
         if self.saving.is_some() {
             // The logic of a saved match may rely on this signal to notice that the wall clock has run on.
             self.resumption = Some(Resumption::Restored);

@@ -126,9 +126,9 @@ impl Stop {
     /// The store's, if the node's lease could not be ended.
     pub async fn finish(mut self) -> Result<(), StoreError> {
         let matches = Arc::clone(&self.matches);
-        self.park().await;
-        let ended = self.end_the_rest().await;
-        let handed_back = hand_back_around(&matches, self.park()).await;
+        let has_tried_all = self.park().await;
+        let ended = self.end_the_rest(has_tried_all).await;
+        let handed_back = hand_back_around(&matches, async { _ = self.park().await }).await;
         let (left, unanswered) = (matches.executor.count(|_| true), self.in_doubt.len());
         if self.parks && ended + left > 0 {
             tracing::error!(
@@ -145,14 +145,15 @@ impl Stop {
         handed_back
     }
 
-    async fn park(&mut self) {
+    /// Returns whether it has tried every match, and has time for more.
+    async fn park(&mut self) -> bool {
         if !self.parks {
-            return;
+            return false;
         }
         let (mut is_up, is_patient) = (self.matches.context.store().up(), self.is_patient);
         tokio::select! {
-            _ = timeout_at(self.deadline, self.park_in_rounds()) => {}
-            _ = is_up.wait_for(|is_up| !*is_up), if !is_patient => {}
+            _ = timeout_at(self.deadline, self.park_in_rounds()) => Instant::now() < self.writes_until,
+            _ = is_up.wait_for(|is_up| !*is_up), if !is_patient => false,
         }
     }
 
@@ -160,6 +161,8 @@ impl Stop {
     async fn park_in_rounds(&mut self) {
         let (matches, mut retry) = (Arc::clone(&self.matches), RETRY);
         for round in 0.. {
+            // A copy may wait for room without end.
+            let has_arrivals = last_saves::arriving(&matches) > matches.replicator.awaiting_room();
             let mut found = matches.executor.suspend_all().await;
             found.retain(|(id, _)| {
                 ![&self.in_doubt, &self.stateless, &self.refused]
@@ -167,7 +170,7 @@ impl Stop {
                     .any(|tried| tried.contains(id))
             });
             let left = self.writes_until.saturating_duration_since(Instant::now());
-            if found.is_empty() || left.is_zero() {
+            if found.is_empty() && !has_arrivals || left.is_zero() {
                 return;
             }
             if round == 0 {
@@ -268,7 +271,7 @@ impl Stop {
     }
 
     /// Returns how many matches it has ended.
-    async fn end_the_rest(&self) -> usize {
+    async fn end_the_rest(&self, has_tried_all: bool) -> usize {
         if self.matches.fence.is_sealed() {
             return 0;
         }
@@ -277,6 +280,10 @@ impl Stop {
             .executor
             .ids(None, usize::MAX, |listing| !self.survives(listing));
         rest.retain(|id| !self.in_doubt.contains(id));
+        if has_tried_all {
+            // Any other has just arrived, and is parked once the fence is sealed.
+            rest.retain(|id| self.refused.contains(id) || self.stateless.contains(id));
+        }
         for id in &rest {
             let reason = if self.parks && !self.stateless.contains(id) {
                 NOT_PARKED

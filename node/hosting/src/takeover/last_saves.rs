@@ -28,17 +28,21 @@ pub(crate) struct LastSaves {
     pub(super) missing: usize,
 }
 
+/// Counts the matches whose rows may name this node, and that do not run yet.
+pub(crate) fn arriving(matches: &Matches) -> usize {
+    // In the order in which a match passes through them.
+    matches.replicator.check_claims() + matches.under_way.count()
+}
+
 /// Saves the matches that run here, and then those that were arriving: once a row names this node, no other can save the match.
 pub(crate) async fn write(matches: &Matches, until: Instant) -> LastSaves {
-    // In the order in which a match passes through them.
-    let arriving = || matches.replicator.check_claims() + matches.under_way.count();
-    let has_arrivals = arriving() > 0;
+    let has_arrivals = arriving(matches) > 0;
     let first = write_running(matches, until).await;
     if !has_arrivals || first.missing > 0 {
         return first;
     }
     let arrived_by = until.min(Instant::now() + ARRIVALS_WITHIN);
-    while let late @ 1.. = arriving() {
+    while let late @ 1.. = arriving(matches) {
         if Instant::now() >= arrived_by {
             tracing::warn!(
                 matches = late,

@@ -141,6 +141,7 @@ impl Worker {
                     let _ = found.send(to_park);
                 }
             }
+            EachMatch::HoldSeats => _ = self.step_room(slot, |room, now_ms, _| room.hold_seats(now_ms)),
             EachMatch::DoubtSaves => _ = self.step_room(slot, |room, _, _| room.doubt_saves()),
             EachMatch::SaveImage { wanted } => {
                 if !wanted.is_closed() {
