@@ -161,6 +161,9 @@ impl Deploy {
         }
         let remedy = match self.rollback {
             true => "`rookery match upgrade --all` at an operators' listener does the rest",
+            false if upgrade.is_ok() => {
+                "deploy a corrected version with --upgrade, or go back with --rollback --upgrade"
+            }
             false => "deploy again with --upgrade, or go back with --rollback --upgrade",
         };
         let unfinished = || format!("release {number} is active, but not all matches are upgraded; {remedy}");

@@ -93,9 +93,9 @@ impl Catalog {
         guarded.retain(|name| !next.manifest.modules.contains_key(name));
         if let Some(Ok(active)) = self.active().map(|entry| &entry.verdict) {
             // The key of a module that was published by hand goes with its release.
-            guarded.retain(|name| {
-                active.manifest.modules.contains_key(name) || !active.settings.created_by_server.contains(name)
-            });
+            let manifests = self.entries.iter().filter_map(|entry| entry.manifest.as_ref());
+            let released = BTreeSet::from_iter(manifests.flat_map(|manifest| manifest.modules.keys()));
+            guarded.retain(|name| released.contains(name) || !active.settings.created_by_server.contains(name));
         }
         &guarded | &next.settings.created_by_server
     }

@@ -16,6 +16,7 @@ use clap::Args;
 use parking_lot::Mutex;
 use rookery_admin::ops::modules::SIGNATURE;
 use rookery_config::text;
+use rookery_protocol::error::{ErrorCode, Refusal};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
@@ -263,7 +264,13 @@ impl OpsClient {
         if answer.status().is_success() {
             return Ok(answer);
         }
-        Err(serde_json::from_slice(answer.body()).map_or_else(|_| self.not_ours(path, &answer), OpsError::Refused))
+        let mut refusal: Refusal = serde_json::from_slice(answer.body()).map_err(|_| self.not_ours(path, &answer))?;
+        if refusal.code == ErrorCode::UnknownType && self.address.url.starts_with("https:") {
+            let hint =
+                "the players' port serves only `rookery deploy`; other commands go through SSH, with --ops USER@HOST";
+            refusal = refusal.with("hint", hint);
+        }
+        Err(OpsError::Refused(refusal))
     }
 
     fn not_ours(&self, path: &str, answer: &Answer) -> OpsError {

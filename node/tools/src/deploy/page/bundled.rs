@@ -40,6 +40,12 @@ pub(super) fn build_page(bundler: &Bundler, script: &Script, module: &str) -> an
     if written.is_empty() && KEEP_INDEX.iter().any(|program| line.contains(program)) {
         let dirs = after.iter().map(|(dir, ..)| dir);
         written.extend(dirs.filter(|dir| dir.ends_with("dist") || dir.ends_with("build")));
+        if let Some(dir) = written.first() {
+            let dir = dir.display();
+            eprintln!(
+                "warning: the script `build` has written no {INDEX}; if {dir} is not its page, name that with --page"
+            );
+        }
     }
     written.dedup_by(|inner, outer| inner.starts_with(outer));
     match written[..] {
