@@ -57,7 +57,8 @@ export class Reader {
    */
   async read(name, { edits, commands }, perform) {
     this.#name = name;
-    this.#left = { edits, commands: commands.filter((line) => line.startsWith("rookery ")) };
+    // scripts/checks/online has a server with this name.
+    this.#left = { edits, commands: commands.filter((line) => line.startsWith("rookery ") && !line.includes("play.example.net")) };
     await perform(this);
     const skipped = [...this.#left.edits.map(({ line }) => `the block in line ${line}`), ...this.#left.commands];
     expect(skipped.length === 0, `tests/manual/tutorial/plays.mjs skips: ${skipped.join(", ")}`);
