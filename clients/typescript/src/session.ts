@@ -359,7 +359,8 @@ export class Session implements SeatHost {
     if (code === 1008 && why === "signed_out") {
       return this.#stop(reason("unauthenticated", "the player signed out", { reason: "signed_out" }));
     }
-    if (code === 1001 && why === "going_away") this.#link.drained();
+    // An open session has been told why.
+    if (code === 1001 && why === "going_away" && this.#link.phase !== "open") this.#link.drained();
     if (code === 1009) this.#dropLargest();
     this.#lose();
   }

@@ -149,7 +149,8 @@ namespace Rookery.Machine
             }
             else
             {
-                if (code == 1001 && why == "going_away") link.Drained();
+                // An open session has been told why.
+                if (code == 1001 && why == "going_away" && link.Phase != Phase.Open) link.Drained();
                 if (code == 1009) DropLargest();
                 Lose();
             }

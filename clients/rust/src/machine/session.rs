@@ -374,7 +374,8 @@ impl Session {
         match (code, reason) {
             (1008, "replaced") => return self.replaced(),
             (1008, "signed_out") => return self.signed_out(),
-            (1001, "going_away") => self.wire.link.drained(),
+            // An open session has been told why.
+            (1001, "going_away") if self.wire.link.phase != Phase::Open => self.wire.link.drained(),
             // The server would close the next connection for the same frame.
             (1009, _) if self.wire.link.phase == Phase::Open => {
                 if let Some(id) = self.wire.largest() {
