@@ -266,8 +266,7 @@ impl OpsClient {
         }
         let mut refusal: Refusal = serde_json::from_slice(answer.body()).map_err(|_| self.not_ours(path, &answer))?;
         if refusal.code == ErrorCode::UnknownType && self.address.url.starts_with("https:") {
-            let hint =
-                "the players' port serves only `rookery deploy`; other commands go through SSH, with --ops USER@HOST";
+            let hint = "if this is the players' port, it serves only `rookery deploy`; other commands go through SSH, with --ops USER@HOST";
             refusal = refusal.with("hint", hint);
         }
         Err(OpsError::Refused(refusal))

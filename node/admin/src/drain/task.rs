@@ -53,8 +53,10 @@ async fn drain(context: &NodeContext, member: &LocalMember, hub: &Hub, within: D
     tracing::info!(within_ms = within.as_millis() as u64, "draining");
     // From here on no match is placed on this node, and cluster-wide duties pass to other nodes, as only ready nodes have them.
     context.cluster().set_state(MemberState::Draining);
-    // The nodes to which players are sent may be stopping too, which gossip can take seconds to tell.
-    hub.matches().executor().hold_seats();
+    if Stop::parks(hub.matches()) {
+        // The nodes to which players are sent may be stopping too, which gossip can take seconds to tell.
+        hub.matches().executor().hold_seats();
+    }
     let mut drain = Drain::new(context.now_ms() + within.as_millis() as u64);
     if !member.other_urls().is_empty() {
         tokio::time::sleep(Stop::TOGETHER_WITHIN.min(within / 10)).await;

@@ -10,8 +10,9 @@ use super::Executor;
 use super::command::{ControlCommand, EachMatch, ParkingCommand, SuspendedMatch};
 
 impl Executor {
-    /// Has all matches keep the seats of absent players for a while.
+    /// Has all matches keep the seats of absent players for a while, also those that arrive later.
     pub fn hold_seats(&self) {
+        self.threads.holds_seats.store(true, Ordering::Release);
         self.send_all(EachMatch::HoldSeats);
     }
 

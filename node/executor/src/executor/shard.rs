@@ -154,6 +154,8 @@ pub(super) struct Threads {
     pub(super) seats: Mutex<SeatIndex>,
     /// The node stops, so a match is suspended as soon as it is released.
     pub(super) is_suspended: AtomicBool,
+    /// The node drains, so a match holds its seats as soon as it is released.
+    pub(super) holds_seats: AtomicBool,
     /// Locked only when a call took long, and when a match is created.
     throttle: Mutex<Throttle>,
 }
@@ -169,6 +171,7 @@ impl Threads {
             last_views: Mutex::default(),
             seats: Mutex::default(),
             is_suspended: AtomicBool::new(false),
+            holds_seats: AtomicBool::new(false),
             throttle: Mutex::default(),
         }
     }

@@ -38,6 +38,10 @@ const SENT_AT_ONCE: usize = 2;
 /// Both databases refuse a value of 1 GB.
 const IMAGE_BYTES_MAX: u64 = 512 << 20;
 
+/// How long matches that are moving here are waited for, and at most half of the time. Their senders may not know yet that this node stops.
+const ARRIVALS_WITHIN: Duration = Duration::from_secs(10);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+
 const RETRY: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 
@@ -126,9 +130,9 @@ impl Stop {
     /// The store's, if the node's lease could not be ended.
     pub async fn finish(mut self) -> Result<(), StoreError> {
         let matches = Arc::clone(&self.matches);
-        let has_tried_all = self.park().await;
-        let ended = self.end_the_rest(has_tried_all).await;
-        let handed_back = hand_back_around(&matches, async { _ = self.park().await }).await;
+        self.park().await;
+        let ended = self.end_the_rest().await;
+        let handed_back = hand_back_around(&matches, self.park()).await;
         let (left, unanswered) = (matches.executor.count(|_| true), self.in_doubt.len());
         if self.parks && ended + left > 0 {
             tracing::error!(
@@ -145,22 +149,22 @@ impl Stop {
         handed_back
     }
 
-    /// Returns whether it has tried every match, and has time for more.
-    async fn park(&mut self) -> bool {
+    async fn park(&mut self) {
         if !self.parks {
-            return false;
+            return;
         }
         let (mut is_up, is_patient) = (self.matches.context.store().up(), self.is_patient);
         tokio::select! {
-            _ = timeout_at(self.deadline, self.park_in_rounds()) => Instant::now() < self.writes_until,
-            _ = is_up.wait_for(|is_up| !*is_up), if !is_patient => false,
+            _ = timeout_at(self.deadline, self.park_in_rounds()) => {}
+            _ = is_up.wait_for(|is_up| !*is_up), if !is_patient => {}
         }
     }
 
     /// Later rounds find the matches that were arriving, or whose rows were changing.
     async fn park_in_rounds(&mut self) {
         let (matches, mut retry) = (Arc::clone(&self.matches), RETRY);
-        for round in 0.. {
+        let (mut seen, began) = (BTreeSet::new(), Instant::now());
+        loop {
             // A copy may wait for room without end.
             let has_arrivals = last_saves::arriving(&matches) > matches.replicator.awaiting_room();
             let mut found = matches.executor.suspend_all().await;
@@ -170,10 +174,15 @@ impl Stop {
                     .any(|tried| tried.contains(id))
             });
             let left = self.writes_until.saturating_duration_since(Instant::now());
-            if found.is_empty() && !has_arrivals || left.is_zero() {
+            if found.is_empty() && has_arrivals && began.elapsed() < ARRIVALS_WITHIN.min(left) {
+                sleep(LOOK_EVERY).await;
+                continue;
+            }
+            if found.is_empty() || left.is_zero() {
                 return;
             }
-            if round == 0 {
+            if found.iter().any(|(id, _)| !seen.contains(id)) {
+                seen.extend(found.iter().map(|(id, _)| *id));
                 tracing::info!(
                     matches = found.len(),
                     within_ms = left.as_millis() as u64,
@@ -271,7 +280,7 @@ impl Stop {
     }
 
     /// Returns how many matches it has ended.
-    async fn end_the_rest(&self, has_tried_all: bool) -> usize {
+    async fn end_the_rest(&self) -> usize {
         if self.matches.fence.is_sealed() {
             return 0;
         }
@@ -280,10 +289,6 @@ impl Stop {
             .executor
             .ids(None, usize::MAX, |listing| !self.survives(listing));
         rest.retain(|id| !self.in_doubt.contains(id));
-        if has_tried_all {
-            // Any other has just arrived, and is parked once the fence is sealed.
-            rest.retain(|id| self.refused.contains(id) || self.stateless.contains(id));
-        }
         for id in &rest {
             let reason = if self.parks && !self.stateless.contains(id) {
                 NOT_PARKED

@@ -141,7 +141,7 @@ impl Worker {
                     let _ = found.send(to_park);
                 }
             }
-            EachMatch::HoldSeats => _ = self.step_room(slot, |room, now_ms, _| room.hold_seats(now_ms)),
+            EachMatch::HoldSeats => self.hold_seats(slot),
             EachMatch::DoubtSaves => _ = self.step_room(slot, |room, _, _| room.doubt_saves()),
             EachMatch::SaveImage { wanted } => {
                 if !wanted.is_closed() {
@@ -596,6 +596,9 @@ impl Worker {
         self.keep_replicating(slot);
         self.finish_and_step(slot, |room, now_ms, out| room.release(now_ms, out));
         self.begin_replicating(slot);
+        if self.threads.holds_seats.load(Ordering::Acquire) {
+            self.hold_seats(slot);
+        }
         if self.threads.is_suspended.load(Ordering::Acquire) {
             self.suspend(slot);
         }

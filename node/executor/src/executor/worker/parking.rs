@@ -17,6 +17,15 @@ use crate::room::PARKED_TOO_LONG;
 const WAITS_FOR: &str = "parked";
 
 impl Worker {
+    /// A match of which nothing can be kept is left to finish.
+    pub(super) fn hold_seats(&mut self, slot: usize) {
+        self.step_room(slot, |room, now_ms, _| {
+            if room.game().history().is_some() || room.config().save_every_ms.is_some() {
+                room.hold_seats(now_ms);
+            }
+        });
+    }
+
     /// Returns the match and the number of its people, if it is to be parked. One that is over is, while its end waits for its last mail.
     pub(super) fn suspend(&mut self, slot: usize) -> Option<(MatchId, u32)> {
         let owned = self.rooms[slot].as_ref().filter(|owned| owned.room.is_open())?;
