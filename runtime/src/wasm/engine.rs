@@ -176,5 +176,9 @@ fn settings() -> wasmtime::Config {
     config.memory_guaranteed_dense_image_size(SPARSE_IMAGE_BYTES_MAX as u64);
     config.memory_reservation(MEMORY_RESERVATION_BYTES);
     config.cranelift_opt_level(wasmtime::OptLevel::Speed);
+    // Tells `perf` the names of compiled functions (CONTRIBUTING.md).
+    if cfg!(unix) && std::env::var_os("WASM_PERF_MAP").is_some() {
+        config.profiler(wasmtime::ProfilingStrategy::PerfMap);
+    }
     config
 }
