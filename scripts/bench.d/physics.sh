@@ -1,6 +1,5 @@
 # shellcheck shell=bash disable=SC2034,SC2154
-# A step of Rapier in a script beside Node.js (tests/games/packages), and ten replicated rooms of the template `physics` on three nodes that
-# share one core (tests/games/physics.mjs).
+# A step of Rapier in a script beside Node.js (tests/games/packages), and what packages with a large memory cost.
 
 heading[nodejs]=Node.js
 packages=tests/games/packages
@@ -37,12 +36,12 @@ play_scenes() {
 }
 
 bench_physics() {
-    [[ $only == rooms || $only == memory ]] || play_scenes
-    [[ $only != steps ]] || return 0
-    npm install --prefix tests/games --no-package-lock --ignore-scripts --no-audit --no-fund --loglevel error >&2
-    if [[ $only == memory ]]; then
-        node tests/games/toolchains/costs.mjs "$(binary_of rookery)"
-        return
-    fi
-    node tests/games/physics.mjs "$(binary_of rookery)" "${seconds:-30}" "$server_cores" "$client_cores" || failed=$((failed + 1))
+    case ${only:-steps} in
+        steps) play_scenes ;;
+        memory)
+            npm install --prefix tests/games --no-package-lock --ignore-scripts --no-audit --no-fund --loglevel error >&2
+            node tests/games/toolchains/costs.mjs "$(binary_of rookery)"
+            ;;
+        *) die "there is no scenario $only, only steps and memory; \`scripts/bench game\` plays the template" ;;
+    esac
 }

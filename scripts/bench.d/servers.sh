@@ -37,11 +37,11 @@ prepare_servers() {
         scripts) tools+=(runtime messages) ;;
         physics) [[ $only == memory ]] || tools+=(messages) ;;
     esac
-    if ((${#builds[@]} == 0)) && [[ -z $binaries ]]; then
+    if [[ -z $binaries ]]; then
         [[ $profile != dist ]] || { scripts/dist "${dist_options[@]}" || die "the server was not built"; with_server=(); }
         build "${with_server[@]}" -p rookery-tests "${tools[@]/#/--bin=}"
     fi
-    rookery=${builds[0]:-$binaries/rookery} baseline=$binaries/baseline
+    rookery=$binaries/rookery baseline=$binaries/baseline
     # A run can do without the machine's costs.
     tools=("${tools[@]:1}")
     for file in "$rookery" "${tools[@]/#/$binaries/}" examples/echo/echo.wasm examples/ticker/ticker.wasm; do
@@ -52,12 +52,12 @@ prepare_servers() {
     trap 'say "bench: stopped"; exit 130' INT TERM
 }
 
-# The server's process, and those of the other nodes where it is a cluster.
-server='' companions=()
+# The server's process, and those of the other nodes where it is a cluster; the operators' listeners of all.
+server='' companions=() all_ops=()
 stop_server() {
     [[ -n $server ]] || return 0
     { kill -KILL "$server" "${companions[@]}" && wait "$server" "${companions[@]}"; } 2>/dev/null || true
-    server='' companions=()
+    server='' companions=() all_ops=()
     # The next one's ready line is to be its own.
     rm -f "$scratch/server.out"
 }
@@ -84,6 +84,8 @@ url_in() {
 start_node() {
     local line name=${3:-bench}
     rm -rf "$scratch/data/$name"
+    # A mode may spare its nodes the compiling of engines.
+    [[ -z ${shared_engines:-} ]] || { mkdir -p "$scratch/data/$name" && ln -s "$shared_engines" "$scratch/data/$name/engines"; }
     env ROOKERY_NODE__NAME="$name" ROOKERY_NODE__DATA_DIR="$scratch/data/$name" ROOKERY_LISTEN__CLIENT=127.0.0.1:0 \
         ROOKERY_LISTEN__PEER=127.0.0.1:0 ROOKERY_LISTEN__OPS=127.0.0.1:0 ROOKERY_LIMITS__INPUTS='1000000/s burst 1000000' \
         ROOKERY_LIMITS__CONTROL='1000000/s burst 1000000' ROOKERY_LIMITS__ACCOUNTS='1000000/s burst 1000000' \
@@ -93,6 +95,7 @@ start_node() {
     line=$(ready_line rookery)
     url=$(url_in "$line" client)
     ops=$(url_in "$line" ops)
+    all_ops+=("$ops")
     peer=$(url_in "$line" peer | cut -d/ -f3)
 }
 # publish_modules BINARY: those that the scenarios use, on the node that is up.

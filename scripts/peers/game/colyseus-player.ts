@@ -1,9 +1,11 @@
 // A player of Colyseus. It sends what the client `@colyseus/sdk` sends, and decodes with the same library.
 
 import { type Decoder, decode, Reflection } from "@colyseus/schema";
-import { Player, post, type Row, type Seating } from "./player.ts";
+import { SCALES } from "./colyseus/wire.ts";
+import { Player, post, type Row, type Rows, type Seating } from "./player.ts";
 
 const JOIN_ROOM = 10;
+const ROOM_DATA = 13;
 const ROOM_STATE = 14;
 const ROOM_STATE_PATCH = 15;
 const ROOM_DATA_BYTES = 17;
@@ -13,8 +15,9 @@ export class ColyseusPlayer extends Player {
   decoder: Decoder | undefined;
   seated = Promise.withResolvers<void>();
 
-  async join({ url, module, params, match, decodes }: Seating): Promise<void> {
+  async join({ url, module, params, match, number, decodes }: Seating): Promise<void> {
     this.decodes = decodes;
+    this.seat = number;
     const seat = await (match ? post(`${url}/matchmake/joinById/${match}`, {}) : post(`${url}/matchmake/create/${module}`, params ?? {}));
     this.match = seat.roomId;
     await this.connect(`${url}/${seat.processId}/${seat.roomId}?sessionId=${seat.sessionId}`);
@@ -22,11 +25,12 @@ export class ColyseusPlayer extends Player {
   }
 
   send(input: number[]): void {
-    this.socket.send(Buffer.from([ROOM_DATA_BYTES, 0, ...input]));
+    this.inputs++;
+    this.transmit([ROOM_DATA_BYTES, 0], input);
   }
 
-  step(input: number[]): void {
-    this.send(input);
+  step(_controls: object, asBytes: () => number[]): void {
+    this.send(asBytes());
   }
 
   keys(table: string): number[] {
@@ -35,6 +39,19 @@ export class ColyseusPlayer extends Player {
 
   row(table: string, key: number): Row | undefined {
     return this.decoder?.state[table]?.get(String(key));
+  }
+
+  rows(table: string): Rows {
+    const { state } = this.decoder as Decoder;
+    const rows: Rows = new Map();
+    if (!table) return rows.set(0, state);
+    const scales = Object.entries(SCALES[table as keyof typeof SCALES]);
+    for (const [key, words] of state[table] ?? []) {
+      const row: Record<string, unknown> = {};
+      for (const [field, scale] of scales) row[field] = scale === 1 ? words[field] : words[field] / scale;
+      rows.set(Number(key), row);
+    }
+    return rows;
   }
 
   protected receive(message: Buffer): void {
@@ -49,8 +66,8 @@ export class ColyseusPlayer extends Player {
       this.seated.resolve();
     } else if (message[0] === ROOM_STATE || message[0] === ROOM_STATE_PATCH) {
       this.decoder?.decode(message, at);
-      this.countFrame();
-    } else {
+      this.countFrame(true);
+    } else if (message[0] !== ROOM_DATA) {
       throw new Error(`Colyseus sent ${message}`);
     }
   }

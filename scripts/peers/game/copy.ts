@@ -1,5 +1,7 @@
 // Decodes Rookery's frames for the benchmark's players, from docs/reference/protocol.md alone, so that they need no build of the client.
-// It knows only what their games use: top-level tables with keys that are numbers, and no optional fields or doubles.
+// It knows only what their games use: keys that are numbers, and no optional fields or doubles. It does not link a row to its parent.
+
+import type { Rows } from "./player.ts";
 
 const STEP = 0;
 const CATCH_UP = 2;
@@ -11,6 +13,8 @@ interface Field {
   type: string;
   smooth?: boolean;
   bits?: number;
+  scale?: number;
+  values?: string[];
 }
 
 interface Stored {
@@ -24,6 +28,7 @@ interface Stored {
 interface Table {
   name: string;
   keyed: boolean;
+  isNested: boolean;
   fields: Field[];
   rows: Stored[];
 }
@@ -71,8 +76,14 @@ export class Copy {
   tables: Table[];
   frames = 0;
 
-  constructor(schema: { tables: { path?: string[]; key: string; fields?: Field[] }[] }) {
-    this.tables = schema.tables.map(({ path, key, fields = [] }) => ({ name: path?.[0] ?? "", keyed: key !== "none", fields, rows: [] }));
+  constructor(schema: { tables: { parent?: number; path?: string[]; key: string; fields?: Field[] }[] }) {
+    this.tables = schema.tables.map(({ parent, path, key, fields = [] }) => ({
+      name: path?.[0] ?? "",
+      keyed: key !== "none",
+      isNested: !!parent,
+      fields,
+      rows: [],
+    }));
   }
 
   keys(name: string): number[] {
@@ -84,6 +95,18 @@ export class Copy {
     const table = this.tables.find((table) => table.name === name);
     const row = table?.rows.find((row) => row.key === key);
     return table && row && Object.fromEntries(table.fields.map((field, column) => [field.path[0], row.values[column]]));
+  }
+
+  rows(name: string): Rows {
+    const { fields, rows } = this.tables.find((table) => table.name === name) as Table;
+    const all: Rows = new Map();
+    for (const { key, values } of rows) {
+      const row: Record<string, unknown> = {};
+      for (let column = 0; column < fields.length; column++)
+        row[fields[column].path[0]] = inUnits(fields[column], values[column] as number);
+      all.set(key, row);
+    }
+    return all;
   }
 
   apply(kind: number, reader: Reader): void {
@@ -101,6 +124,7 @@ export class Copy {
         else this.change(table, table.rows[at], kind, reader);
       }
       for (let left = reader.count(); left > 0; left--) {
+        if (table.isNested) reader.count();
         table.rows.push({ key: table.keyed ? reader.number() : 0, values: whole(table, reader), movement: [], changedIn: -1 });
       }
     }
@@ -124,6 +148,13 @@ export class Copy {
 
 function whole(table: Table, reader: Reader): Stored["values"] {
   return table.fields.map((field) => (field.type === "text" ? reader.text() : wrap(field, reader.number())));
+}
+
+/** A float stays a word, because no player reads one. */
+function inUnits({ type, scale = 1, bits = 0, values = [] }: Field, word: number): unknown {
+  if (type === "fixed") return word / scale;
+  if (type === "angle") return (word * 2 * Math.PI) / (1 << bits);
+  return type === "enum" ? values[word] : word;
 }
 
 function wrap({ bits }: Field, value: number): number {

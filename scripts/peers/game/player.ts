@@ -14,12 +14,22 @@ export interface Row {
   mark?: number;
 }
 
+/** Rows by their keys, with numbers in the game's units. */
+export type Rows = Map<number, Record<string, unknown>>;
+
+const BINARY_FRAME = 0x82;
+const MASKED = 0x80;
+const SHORT_FRAME_MAX = 125;
+const MASK = [0x5a, 0xc3, 0x17, 0x8e];
+
 export interface Seating {
   url: string;
   module: string;
   params: object | undefined;
   /** The match of the players before this one. The first creates it. */
   match: string | undefined;
+  /** The player's place in the order of joining, from 1. */
+  number: number;
   decodes: boolean;
 }
 
@@ -27,23 +37,54 @@ export abstract class Player {
   socket!: WebSocket;
   tcp!: Socket;
   match = "";
+  seat = 0;
+  /** The inputs sent, and how many of them the last frame says that it shows. Colyseus' patches do not say it. */
+  inputs = 0;
+  inputsShown: number | undefined;
+  /** How far the player's screen is behind the last frame. */
+  behindMs = 0;
   /** Frames that carried state. */
   frames = 0;
+  /** Those of them that showed a new tick. */
+  ticks = 0;
   onFrame: (() => void) | undefined;
   /** How much faster than usual the server wants steps to be made. */
   pace = 1;
 
   abstract join(seating: Seating): Promise<void>;
   abstract send(input: number[]): void;
-  /** Sends the controls of one step: the same three numbers. */
-  abstract step(input: number[]): void;
+  /** Sends the controls of one step. `asBytes` encodes them for Colyseus. */
+  abstract step(controls: object, asBytes: () => number[]): void;
   abstract keys(table: string): number[];
   abstract row(table: string, key: number): Row | undefined;
+  /** A table of a template. The root is the table "", with the key 0. */
+  abstract rows(table: string): Rows;
   protected abstract receive(message: Buffer, binary: boolean): void;
 
   /** All that TCP has delivered: WebSocket headers, pings and other messages too. */
   get bytes(): number {
     return this.tcp.bytesRead;
+  }
+
+  get bytesUp(): number {
+    return this.tcp.bytesWritten;
+  }
+
+  /** Sends a binary message. A short one is framed here, which costs less than in `ws`. */
+  protected transmit(head: number[], payload: ArrayLike<number>): void {
+    const length = head.length + payload.length;
+    const frame = Buffer.allocUnsafe(6 + length);
+    frame.set(head, 6);
+    frame.set(payload, 6 + head.length);
+    if (length > SHORT_FRAME_MAX) {
+      this.socket.send(frame.subarray(6));
+      return;
+    }
+    frame[0] = BINARY_FRAME;
+    frame[1] = MASKED | length;
+    frame.set(MASK, 2);
+    for (let at = 0; at < length; at++) frame[6 + at] ^= MASK[at & 3];
+    this.tcp.write(frame);
   }
 
   protected async connect(url: string): Promise<void> {
@@ -61,8 +102,9 @@ export abstract class Player {
     await once(this.socket, "open");
   }
 
-  protected countFrame(): void {
+  protected countFrame(isTick: boolean): void {
     this.frames++;
+    if (isTick) this.ticks++;
     this.onFrame?.();
   }
 }

@@ -2,7 +2,7 @@
 // confirmations (docs/reference/protocol.md, "Synced state").
 
 import { Copy, Reader } from "./copy.ts";
-import { Player, post, type Row, type Seating } from "./player.ts";
+import { Player, post, type Row, type Rows, type Seating } from "./player.ts";
 
 const STATE = 0xc1;
 const VIEW = 3;
@@ -19,7 +19,6 @@ export class RookeryPlayer extends Player {
   answered: ((answer: Record<string, string>) => void) | undefined;
   channel = 0;
   timeMs = 0;
-  inputs = 0;
   /** The frames before the last schema. Confirmations count from there. */
   framesBefore = 0;
   confirmedFrames = 0;
@@ -35,7 +34,9 @@ export class RookeryPlayer extends Player {
     this.opened = await this.ask({ type: "session.open", token, state: 1, via: url });
     const create = { type: "match.create", module, params: params && Buffer.from(JSON.stringify(params)).toString("base64") };
     this.match = match ?? (await this.ask(create)).match;
-    this.seq = Number((await this.ask({ type: "match.join", match: this.match })).seq);
+    const { seq, seat } = await this.ask({ type: "match.join", match: this.match });
+    this.seq = Number(seq);
+    this.seat = Number(seat);
   }
 
   /** Resumes on the node that was offered. It happens before the first input, so nothing has to be sent again. */
@@ -48,12 +49,12 @@ export class RookeryPlayer extends Player {
     this.opened = opened;
   }
 
-  send(input: number[]): void {
-    this.write(INPUT_WITH_TIME, [++this.inputs, this.timeMs], input);
+  send(input: ArrayLike<number>): void {
+    this.write(INPUT_WITH_TIME, [++this.inputs, Math.max(0, this.timeMs - this.behindMs)], input);
   }
 
-  step([dx, dy, mark]: number[]): void {
-    this.send([...Buffer.from(JSON.stringify({ type: "steer", dx, dy, mark }))]);
+  step(controls: object): void {
+    this.send(Buffer.from(JSON.stringify(controls)));
   }
 
   keys(table: string): number[] {
@@ -62,6 +63,10 @@ export class RookeryPlayer extends Player {
 
   row(table: string, key: number): Row | undefined {
     return this.copy?.row(table, key) as Row | undefined;
+  }
+
+  rows(table: string): Rows {
+    return (this.copy as Copy).rows(table);
   }
 
   protected receive(message: Buffer, binary: boolean): void {
@@ -91,11 +96,12 @@ export class RookeryPlayer extends Player {
       this.pace = reader.varint() / 1000;
       return;
     }
-    this.timeMs = (kind === VIEW ? 0 : this.timeMs) + reader.varint();
-    reader.varint();
+    const lastMs = this.timeMs;
+    this.timeMs = (kind === VIEW ? 0 : lastMs) + reader.varint();
+    this.inputsShown = (kind === VIEW ? 0 : (this.inputsShown ?? 0)) + reader.varint();
     this.copy?.apply(kind, reader);
     this.unconfirmedBytes += frame.length;
-    this.countFrame();
+    this.countFrame(this.timeMs > lastMs);
     if (kind === VIEW || this.frames - this.confirmedFrames >= CONFIRM_FRAMES || this.unconfirmedBytes >= CONFIRM_BYTES)
       this.write(0, [], []);
   }
@@ -107,13 +113,13 @@ export class RookeryPlayer extends Player {
     });
   }
 
-  write(flags: number, numbers: number[], payload: number[]): void {
+  write(flags: number, numbers: number[], payload: ArrayLike<number>): void {
     const bytes = [STATE];
     for (let rest of [this.channel * 8 + flags, this.frames - this.framesBefore, ...numbers]) {
       for (; rest > 127; rest >>>= 7) bytes.push((rest & 127) | 128);
       bytes.push(rest);
     }
-    this.socket.send(Buffer.from([...bytes, ...payload]));
+    this.transmit(bytes, payload);
     this.confirmedFrames = this.frames;
     this.unconfirmedBytes = 0;
   }

@@ -1,7 +1,7 @@
 // Rookery's rule `near` for Colyseus, which leaves it to the game: an entity comes into sight at the radius and leaves at 1.1 times it.
 // A grid in typed arrays is sorted once a tick, and nothing is allocated for a viewer.
 
-import { type Entity, RADIUS, SIDE } from "../../../tests/guests/swarm/rules.ts";
+import { type Entity, RADIUS, SIDE } from "../../../../tests/guests/swarm/rules.ts";
 
 const CELL = 256;
 const COLUMNS = SIDE / CELL;
