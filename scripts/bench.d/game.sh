@@ -7,7 +7,7 @@ templates=(realtime arena physics)
 main_games=("${templates[@]}" paced rooms sparse)
 further_games=("${templates[@]/%/-backups}" physics-ten "${templates[@]/%/-bot}" paced-backups zone rows-1000 rows-10000 bytes)
 
-# The rooms of the templates. On one node or three they take about three quarters of a core of 0.3.0.
+# The rooms of the templates. They are meant to take about three quarters of a core with 0.3.0, on one node or three.
 declare -A game_rooms=(
     [realtime]=40 [arena]=3 [physics]=8
     [realtime-backups]=30 [arena-backups]=2 [physics-backups]=5 [physics-ten]=10
@@ -73,7 +73,10 @@ start_game() {
 # run_players WHO SCENARIO: prints the line of figures.
 run_players() {
     local protocol=rookery game=${2%-backups} count=${rooms:-${game_rooms[$2]:-}} seats=${game_seats[${2%%-*}]:-} measured=$seconds
+    local warm=$warmup
     [[ $1 != colyseus* ]] || protocol=colyseus
+    # V8 takes some 3 s of CPU time to compile Rapier, on the core that plays.
+    [[ $protocol.$2 != colyseus.physics ]] || warm=$((4 * warmup))
     case $2 in
         *-bot)
             run_bots "$1" "${2%-bot}" $((count * seats))
@@ -83,7 +86,7 @@ run_players() {
         physics-ten) game=physics seats=4 measured=$((5 * seconds)) ;;
     esac
     taskset -c "$client_cores" "$nodejs" "$peers_dir/node/players.js" $protocol "$game" "${nodes[@]}" \
-        ${count:+--rooms "$count"} ${seats:+--seats "$seats"} --warmup "$warmup" --seconds "$measured"
+        ${count:+--rooms "$count"} ${seats:+--seats "$seats"} --warmup "$warm" --seconds "$measured"
 }
 
 # run_bots WHO TEMPLATE PLAYERS: the template's own bot, on that build's client. bots.ts judges the run, which need not hold.

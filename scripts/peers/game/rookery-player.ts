@@ -96,6 +96,7 @@ export class RookeryPlayer extends Player {
       this.pace = reader.varint() / 1000;
       return;
     }
+    if (kind > PACE) return;
     const lastMs = this.timeMs;
     this.timeMs = (kind === VIEW ? 0 : lastMs) + reader.varint();
     this.inputsShown = (kind === VIEW ? 0 : (this.inputsShown ?? 0)) + reader.varint();
