@@ -42,7 +42,7 @@ game_templates() {
     local -A of_bun=([realtime]=1 [arena]=1 [physics]=1.5)
     for name in "${templates[@]}"; do
         template_table "\`$name\` on one node" "$name" "$(of_before 0.5)" "colyseus-bun:${of_bun[$name]}"
-        template_table "\`$name\` on three nodes, with backups" "$name-backups" before:cost
+        template_table "\`$name\` on three nodes, with backups" "$name-backups"
     done
     template_table "small rooms of \`physics\`, with backups" physics-ten
 }

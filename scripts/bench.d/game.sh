@@ -16,6 +16,7 @@ declare -A game_rooms=(
 declare -A game_seats=([realtime]=8 [arena]=34 [physics]=8)
 
 takes_part() { [[ " ${contenders[*]} " == *" $1 "* ]]; }
+has_backups() { [[ $1 == *-backups || $1 == physics-ten ]]; }
 is_template() { [[ " ${templates[*]} " == *" ${1%%-*} "* ]]; }
 
 # plays_game WHO SCENARIO. The other build plays the games of tests/guests only where --only names them.
@@ -27,45 +28,45 @@ plays_game() {
     esac
 }
 
-# make_game WHO SCENARIO: leaves its component in `module`. Each build makes its own templates, and compiles each script once.
-make_game() {
-    local dir=$scratch/games/$1 game=${2%%-*} source program
-    case $2 in
-        rooms) game=wanderers source=tests/guests/wanderers/match.ts ;;
-        paced) source=tests/guests/wanderers/paced.ts ;;
-        paced-backups) game=$2 source=tests/guests/wanderers/paced-replicated.ts ;;
-        zone | bytes | rows-* | sparse) game=swarm source=tests/guests/swarm/match.ts ;;
-        *) source=$dir/$game/match.ts ;;
-    esac
-    module=$dir/$game.wasm
-    [[ $1 != rust ]] || module=tests/guests/$game/$game.wasm
+# make_template WHO TEMPLATE: leaves its component in `module`. Each build makes its own project, once.
+make_template() {
+    local dir=$scratch/games/$1 program
+    module=$dir/$2.wasm
     [[ ! -f $module ]] || return 0
     mkdir -p "$dir"
-    if is_template "$2"; then
-        program=$(realpath "$(binary_of "$1")")
-        (cd "$dir" && "$program" new "$game" --template "$game" --lang ts) &>"$scratch/new.log" || die "$(<"$scratch/new.log")"
-        [[ ! -f $dir/$game/package-lock.json ]] ||
-            (cd "$dir/$game" && npm ci --prefer-offline --ignore-scripts --no-audit --no-fund --loglevel error >/dev/null)
-    fi
-    build_script "$1" "$source" "$module"
+    program=$(realpath "$(binary_of "$1")")
+    (cd "$dir" && "$program" new "$2" --template "$2" --lang ts) &>"$scratch/new.log" || die "$(<"$scratch/new.log")"
+    [[ ! -f $dir/$2/package-lock.json ]] ||
+        (cd "$dir/$2" && npm ci --prefer-offline --ignore-scripts --no-audit --no-fund --loglevel error >/dev/null)
+    build_script "$1" "$dir/$2/match.ts" "$module"
+}
+
+# start_nodes WHO SCENARIO: with the scenario's module.
+start_nodes() {
+    local module shared_code
+    case $1.$2 in
+        rust.rooms) module=tests/guests/wanderers/wanderers.wasm ;;
+        rust.*) module=tests/guests/swarm/swarm.wasm ;;
+        *.rooms) module=tests/guests/wanderers/match.ts ;;
+        *.paced) module=tests/guests/wanderers/paced.ts ;;
+        *.paced-backups) module=tests/guests/wanderers/paced-replicated.ts ;;
+        *.zone | *.bytes | *.rows-* | *.sparse) module=tests/guests/swarm/match.ts ;;
+        *) make_template "$1" "${2%%-*}" ;;
+    esac
+    shared_code=$peers_dir/compiled/$1
+    # A single node comes before a cluster too. It compiles the module, so that none of the three does while they are measured.
+    start_node "$(binary_of "$1")" 60s
+    "$(binary_of "$1")" module publish "$module" --ops "$ops" &>"$scratch/publish.log" || die "$module: $(<"$scratch/publish.log")"
+    has_backups "$2" || return 0
+    stop_server
+    ROOKERY_CLUSTER__REBALANCE=false ROOKERY_CLUSTER__DIRECT=true start_cluster "$(binary_of "$1")" "$module"
 }
 
 # start_game WHO SCENARIO: leaves in `nodes` the players' options for all processes of the server.
 start_game() {
-    local module index
+    local index
     options=()
-    [[ $1 == colyseus* ]] || make_game "$1" "$2"
-    case $1.$2 in
-        colyseus*) start_peer "$1" colyseus.js node ;;
-        *-backups | *-ten)
-            local -x ROOKERY_CLUSTER__REBALANCE=false ROOKERY_CLUSTER__DIRECT=true
-            start_cluster "$(binary_of "$1")" "$module"
-            ;;
-        *)
-            start_node "$(binary_of "$1")" 60s
-            "$(binary_of "$1")" module publish "$module" --ops "$ops" >/dev/null || die "$module cannot be published"
-            ;;
-    esac
+    if [[ $1 == colyseus* ]]; then start_peer "$1" colyseus.js node; else start_nodes "$1" "$2"; fi
     nodes=(--url "$url" --pid "$server" "${companions[@]/#/--pid=}" "${all_ops[@]/#/--ops=}")
     for index in "${!options[@]}"; do [[ ${options[index]} != --url ]] || nodes+=(--url "${options[index + 1]}"); done
 }
@@ -103,7 +104,8 @@ play_game() {
     start_game "$1" "$2"
     busy=$(busy_ticks) own=$(server_ticks) began=$(date +%s%3N)
     line=$(run_players "$1" "$2" 2>"$scratch/load.err") || {
-        complaints=$((complaints + 1))
+        # Three nodes of the other build may break down on one core. That leaves its column empty, and the other figures valid.
+        { [[ $1 == before ]] && has_backups "$2"; } || complaints=$((complaints + 1))
         say "  $2 on $1 FAILED: $(head -n 30 "$scratch/load.err")"
         tail -n 5 "$scratch/server.err" >&2
     }
@@ -135,7 +137,6 @@ choose_games() {
 
 bench_game() {
     local runtimes=(node) ours=() names name who before_version='' nodejs=$peers_dir/node/node_modules/$peer_node/bin/node
-    local shared_engines=${XDG_CACHE_HOME:-$HOME/.cache}/rookery/engines
     : "${rounds:=3}" "${seconds:=4}" "${warmup:=3}" "${write:=yes}"
     heading+=([script]=script [colyseus]=Colyseus)
     if [[ -n $against ]]; then
@@ -145,7 +146,6 @@ bench_game() {
     choose_games
     install_peers "${runtimes[@]}"
     "$nodejs" --no-warnings scripts/peers/game/bundle.ts "$peers_dir/node"
-    (umask 077 && mkdir -p "$shared_engines")
     for ((round = 1; round <= rounds; round++)); do
         say "round $round of $rounds"
         weigh_machine

@@ -84,8 +84,11 @@ url_in() {
 start_node() {
     local line name=${3:-bench}
     rm -rf "$scratch/data/$name"
-    # A mode may spare its nodes the compiling of engines.
-    [[ -z ${shared_engines:-} ]] || { mkdir -p "$scratch/data/$name" && ln -s "$shared_engines" "$scratch/data/$name/engines"; }
+    # Nodes may share their compiled code.
+    if [[ -n ${shared_code:-} ]]; then
+        (umask 077 && mkdir -p "$scratch/data/$name" "$shared_code"/{engines,modules})
+        ln -s "$shared_code"/{engines,modules} "$scratch/data/$name/"
+    fi
     env ROOKERY_NODE__NAME="$name" ROOKERY_NODE__DATA_DIR="$scratch/data/$name" ROOKERY_LISTEN__CLIENT=127.0.0.1:0 \
         ROOKERY_LISTEN__PEER=127.0.0.1:0 ROOKERY_LISTEN__OPS=127.0.0.1:0 ROOKERY_LIMITS__INPUTS='1000000/s burst 1000000' \
         ROOKERY_LIMITS__CONTROL='1000000/s burst 1000000' ROOKERY_LIMITS__ACCOUNTS='1000000/s burst 1000000' \
