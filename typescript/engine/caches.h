@@ -70,8 +70,6 @@ static uint32_t next_number(void) {
     return ++caches.last;
 }
 
-void rookery_end_epoch(void) { caches.epoch = next_number(); }
-
 static inline uint32_t id_of(JSShape *shape) { return shape->id != ROOKERY_NO_ID ? shape->id : (shape->id = next_number()); }
 
 /* Reading first leaves a shared page shared. */

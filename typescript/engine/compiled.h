@@ -9,6 +9,7 @@ extern JSContext *js;
 #include "objects.h"
 #include "caches.h"
 #include "helpers.h"
+#include "originals.h"
 
 /* The arguments, the variables, the operand stack and the references of closures follow. Compiled code sets only what it or a stack trace
  * needs, and `complete` the rest. */
@@ -183,6 +184,7 @@ ROOKERY_HELPER int compiled_resume(CompiledFrame *frame) {
     JSValue *arg_buf = sf->arg_buf, *var_buf = sf->var_buf, *stack_buf = var_buf + b->var_count, *sp = stack_buf + frame->depth;
     uint8_t *pc = b->byte_code_buf + frame->pc, *from = pc, *until = b->byte_code_buf + b->entries[frame->entry + 2];
     int opcode, i;
+    if (unlikely(!math_places.are_known)) find_math_places();
 #define this_obj frame->this
 #define new_target frame->new_target
 #define argc frame->argc

@@ -12,6 +12,7 @@
 
 /* objects.h */
 static JSValue empty_array(JSContext *ctx);
+static JSValue array_of(JSContext *ctx, int count, JSValueConst *values);
 static void js_free_value_rt(JSRuntime *rt, JSValue value);
 
 /* caches.h */
@@ -31,12 +32,14 @@ INLINE JSValue element_at(JSContext *ctx, JSValueConst list, JSValue index);
 INLINE int define_copy(JSContext *ctx, JSValueConst list, int64_t index, JSValueConst value, int flags);
 INLINE int define_element(JSContext *ctx, JSValueConst list, int64_t index, JSValue value, int flags);
 static int spread_quickly(JSValue *three);
+static int spread_map_quickly(JSValueConst list, uint32_t *index, JSValueConst iterator, JSValueConst next);
 static JSValue slice_quickly(JSValueConst list, int argc, JSValueConst *argv, bool is_splice);
 static int fill_set_quickly(JSValueConst set, JSValueConst add, JSValueConst list);
 
 /* keys.h */
 INLINE int define_quickly(JSContext *ctx, JSValueConst holder, JSAtom atom, JSValue value, int flags);
 static int copy_quickly(JSContext *ctx, JSValueConst target, JSValueConst source);
+static int assign_quickly(JSContext *ctx, JSValueConst target, JSValueConst source);
 static JSValue list_quickly(JSContext *ctx, JSValueConst value, bool wants_values);
 static JSValue enumerate_quickly(JSContext *ctx, JSValue value);
 INLINE JSValue is_frozen_quickly(JSValueConst value);
@@ -48,8 +51,12 @@ INLINE JSValue call_borrowing(JSContext *ctx, JSValueConst function, JSValueCons
 INLINE JSValue call_and_free(JSContext *ctx, JSValue function, JSValueConst this, int argc, JSValueConst *argv);
 INLINE bool may_be_fixed(JSObject *target, JSAtom atom);
 INLINE uint32_t hash_bits(uint64_t bits);
+INLINE uint32_t hash_whole(uint32_t key);
 static JSValue unregister_quickly(JSContext *ctx, struct JSFinalizationRegistryData *registry, JSValueConst token);
 static int shortcut_of(void *code, int magic);
+
+#define ROOKERY_HASH(tag, key) \
+    (tag == JS_TAG_FLOAT64 && key.d >= INT32_MIN && key.d <= INT32_MAX && key.d == (int)key.d ? hash_whole((int)key.d) : hash_bits(key.u64))
 
 /* No number begins with a small letter. */
 #define ROOKERY_TEXT_TO_NUMBER(text) \

@@ -1,19 +1,5 @@
 /* The end of quickjs.c: what the compiler is told about an evaluated script, as JSON (../compiler/src/description.rs). */
 
-static const char *const math_names[] = {"abs",  "acos",   "asin",  "atan", "atan2", "ceil", "cos", "exp",   "floor", "fround", "hypot",
-                                         "imul", "log",    "max",   "min",  "pow",   "round", "sign", "sin", "sqrt",  "tan",    "trunc"};
-static JSValue math_functions[countof(math_names)];
-
-/* Before the script runs: keeps the built-in functions that compiled code knows by their addresses. */
-void compiled_prepare(void) {
-    JSValue math = JS_GetPropertyStr(js, js->global_obj, "Math");
-    for (size_t i = 0; i < countof(math_names); i++) math_functions[i] = JS_GetPropertyStr(js, math, math_names[i]);
-    JS_FreeValue(js, math);
-    /* Without this QuickJS overlooks that one of them gets an index, and goes on to treat arrays as standard. */
-    JS_VALUE_GET_OBJ(js->class_proto[JS_CLASS_OBJECT])->is_prototype = JS_VALUE_GET_OBJ(js->class_proto[JS_CLASS_ARRAY])->is_prototype = true;
-    array_iterator_next = JS_GetProperty(js, js->class_proto[JS_CLASS_ARRAY_ITERATOR], JS_ATOM_next);
-}
-
 #define SAY(...) dbuf_printf(out, __VA_ARGS__)
 #define COMMA(index) ((index) ? "," : "")
 #define ADDRESS(pointer) ((unsigned)(uintptr_t)(pointer))
@@ -34,6 +20,12 @@ static void describe_function(DynBuf *out, JSFunctionBytecode *b) {
         JSClosureVar *variable = &b->closure_var[i];
         bool is_inherited = variable->closure_type == JS_CLOSURE_REF || variable->closure_type == JS_CLOSURE_GLOBAL_REF;
         SAY(is_inherited ? "%s%d" : "%snull", COMMA(i), variable->var_idx);
+    }
+    SAY("],\"borrowed\":[");
+    for (int i = 0; i < b->closure_var_count; i++) {
+        JSClosureVar *variable = &b->closure_var[i];
+        const char *kind = variable->closure_type == JS_CLOSURE_ARG ? "Argument" : variable->closure_type == JS_CLOSURE_LOCAL ? "Variable" : NULL;
+        SAY(kind ? "%s{\"%s\":%d}" : "%snull", COMMA(i), kind, variable->var_idx);
     }
     SAY("]}");
     JS_FreeCString(js, file);
@@ -90,6 +82,10 @@ static void describe_methods(DynBuf *out) {
     }
 }
 
+static void describe_original(DynBuf *out, Original original, const void *place_at) {
+    SAY("{\"name\":%u,\"value\":%llu,\"place_at\":%u}", original.name, (unsigned long long)original.value, ADDRESS(place_at));
+}
+
 /* The memory has been copied by now, so the text is in no image. */
 const char *compiled_describe(void) {
     static const char *const opcodes[][2] = {
@@ -110,12 +106,21 @@ const char *compiled_describe(void) {
         SAY("%s{\"name\":\"%s\",\"format\":\"%s\",\"size\":%d,\"pops\":%d,\"pushes\":%d}", COMMA(i), opcodes[i][0], opcodes[i][1], about->size,
             about->n_pop, about->n_push);
     }
-    SAY("],\"math\":{");
-    for (size_t i = 0; i < countof(math_names); i++) SAY("%s\"%s\":%llu", COMMA(i), math_names[i], (unsigned long long)math_functions[i]);
-    static const char *const globals[] = {"Infinity", "Math", "NaN", "undefined"};
+    SAY("],\"gathered_at\":%u,\"math_object\":", ADDRESS(gathered));
+    describe_original(out, math_object, &math_places.object);
+    SAY(",\"math\":{");
+    for (size_t i = 0; i < countof(math_names); i++) {
+        SAY("%s\"%s\":", COMMA(i), math_names[i]);
+        describe_original(out, math_functions[i], &math_places.functions[i]);
+    }
+    SAY("},\"scans\":{");
+    for (size_t i = 0; i < countof(scan_names); i++) {
+        SAY("%s\"%s\":", COMMA(i), scan_names[i]);
+        describe_original(out, scan_methods[i], NULL);
+    }
+    static const char *const names[] = {"Infinity", "NaN", "PI", "create", "get", "has", "push", "random", "undefined"};
     SAY("},\"names\":{");
-    for (size_t i = 0; i < countof(globals); i++) SAY("%s\"%s\":%u", COMMA(i), globals[i], JS_NewAtom(js, globals[i]));
-    for (size_t i = 0; i < countof(math_names); i++) SAY(",\"%s\":%u", math_names[i], JS_NewAtom(js, math_names[i]));
+    for (size_t i = 0; i < countof(names); i++) SAY("%s\"%s\":%u", COMMA(i), names[i], JS_NewAtom(js, names[i]));
     SAY("},\"texts\":[");
     for (int i = 0; i < rt->atom_size; i++) {
         JSAtomStruct *atom = rt->atom_array[i];

@@ -106,8 +106,7 @@ ROOKERY_HELPER double compiled_power(double a, double b) { return js_math_pow(a,
 /* Calls a function of `Math`. */
 ROOKERY_HELPER double compiled_math(JSObject *function, double a, double b) {
     JSCFunctionType code = function->u.cfunc.c_function;
-    if (function->u.cfunc.cproto == JS_CFUNC_f_f) return code.f_f(a);
-    return function->u.cfunc.cproto == JS_CFUNC_f_f_f ? code.f_f_f(a, b) : hypot(a, b);
+    return function->u.cfunc.cproto == JS_CFUNC_f_f ? code.f_f(a) : code.f_f_f(a, b);
 }
 
 /* Takes both values, which may be anything. */
@@ -280,6 +279,25 @@ static int close_loop(JSValue *loop, bool is_throwing) {
     return JS_IteratorClose(js, loop[0], is_throwing);
 }
 
+/* Whether these are an iterator of a Map or a Set, and the standard's method for it. */
+INLINE bool walks_map(JSValueConst iterator, JSValueConst next) {
+    return is_object(iterator) && is_object(next) && is_c_function(JS_VALUE_GET_OBJ(next), js_map_iterator_next) &&
+           JS_VALUE_GET_OBJ(iterator)->class_id == JS_CLASS_MAP_ITERATOR + JS_VALUE_GET_OBJ(next)->u.cfunc.magic;
+}
+
+/* `for (const [key, value] of map)`: puts both at `top`, without an array. False at the end, and for any other loop. */
+ROOKERY_HELPER int compiled_step_entries(JSValue *loop, JSValue *top) {
+    if (!walks_map(loop[0], loop[1])) return false;
+    JSMapIteratorData *walk = JS_VALUE_GET_OBJ(loop[0])->u.map_iterator_data;
+    if (walk->kind != JS_ITERATOR_KIND_KEY_AND_VALUE) return false;
+    int is_done;
+    walk->kind = JS_ITERATOR_KIND_VALUE;
+    top[1] = js_map_iterator_next(js, loop[0], 0, NULL, &is_done, JS_VALUE_GET_OBJ(loop[1])->u.cfunc.magic);
+    walk->kind = JS_ITERATOR_KIND_KEY_AND_VALUE;
+    if (!is_done) top[0] = js_dup(walk->cur_record->key);
+    return !is_done;
+}
+
 /* These two return the last value that the instruction pushes. */
 ROOKERY_HELPER JSValue compiled_begin_loop(JSValue *loop) {
     if (!begin_loop(loop)) return JS_NewCatchOffset(js, 0);
@@ -288,6 +306,13 @@ ROOKERY_HELPER JSValue compiled_begin_loop(JSValue *loop) {
 }
 
 ROOKERY_HELPER JSValue compiled_step_loop(JSValue *loop, JSValue *top) {
+    if (walks_map(loop[0], loop[1])) {
+        int is_done;
+        top[0] = js_map_iterator_next(js, loop[0], 0, NULL, &is_done, JS_VALUE_GET_OBJ(loop[1])->u.cfunc.magic);
+        if (likely(!is_done && !JS_IsException(top[0]))) return JS_FALSE;
+        set_value(js, &loop[0], JS_UNDEFINED);
+        return top[0] = JS_UNDEFINED, is_done ? JS_TRUE : JS_EXCEPTION;
+    }
     if (!step_loop(loop, top)) return top[1];
     top[0] = JS_UNDEFINED;
     return JS_EXCEPTION;

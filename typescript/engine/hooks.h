@@ -26,9 +26,9 @@
 
 /* The caches of compiled code (caches.h) hear that an object's properties are about to be added to, removed or redefined. */
 #define ROOKERY_NO_ID 0xffffffffu
-void rookery_end_epoch(void);
+void rookery_watched_changes(void *object);
 #define ROOKERY_CHANGES(object) \
-    if (unlikely((object)->is_watched)) (object)->is_watched = false, rookery_end_epoch();
+    if (unlikely((object)->is_watched)) (object)->is_watched = false, rookery_watched_changes(object);
 
 /* When a Map has last lost an entry: never, before the last walk that read it, or since. */
 enum { ROOKERY_LOST_NEVER, ROOKERY_LOST_EARLIER, ROOKERY_LOST_LATELY };

@@ -58,6 +58,22 @@ INLINE bool is_name(JSRuntime *rt, JSAtom atom) {
     return !__JS_AtomIsTaggedInt(atom) && rt->atom_array[atom]->atom_type == JS_ATOM_TYPE_STRING && !may_be_index(rt->atom_array[atom]);
 }
 
+#define ASSIGNED_MAX 16
+
+/* `Object.assign` of plain values to properties that the target has. */
+static int assign_quickly(JSContext *ctx, JSValueConst target, JSValueConst source) {
+    JSObject *to = plain_object(target), *from = plain_object(source);
+    if (!to || !from || from->shape->prop_count > ASSIGNED_MAX) return ROOKERY_LONG_WAY;
+    JSValue *places[ASSIGNED_MAX];
+    int count = 0;
+    FOR_EACH_PROPERTY(about, from->shape) {
+        if ((about->flags & (JS_PROP_TMASK | JS_PROP_ENUMERABLE)) != JS_PROP_ENUMERABLE || !is_name(ctx->rt, about->atom)) return ROOKERY_LONG_WAY;
+        if (!(places[count++] = compiled_existing_place(to, about->atom, &(FieldCache){0}))) return ROOKERY_LONG_WAY;
+    }
+    for (int i = 0; i < count; i++) set_value(ctx, places[i], js_dup(from->prop[i].u.value));
+    return 0;
+}
+
 #define SORTED_KEYS_MAX 32
 
 /* `Object.keys` and `Object.values` of a small object. */

@@ -98,6 +98,25 @@ static int spread_quickly(JSValue *three) {
     return 0;
 }
 
+/* `...map`, `...map.keys()` and their like: takes what the iterator has left, so that the long way finds it at its end. */
+static int spread_map_quickly(JSValueConst list, uint32_t *index, JSValueConst iterator, JSValueConst next) {
+    JSObject *array = JS_VALUE_GET_OBJ(list);
+    if (!walks_map(iterator, next) || !may_resize(list) || *index != array->u.array.count) return 0;
+    JSMapIteratorData *walk = JS_VALUE_GET_OBJ(iterator)->u.map_iterator_data;
+    if (!is_object(walk->obj)) return 0;
+    uint32_t room = *index + JS_VALUE_GET_OBJ(walk->obj)->u.map_state->record_count;
+    if (room > array->u.array.u1.size && expand_fast_array(js, array, room)) return -1;
+    while (*index < room) {
+        int is_done;
+        JSValue value = js_map_iterator_next(js, iterator, 0, NULL, &is_done, JS_VALUE_GET_OBJ(next)->u.cfunc.magic);
+        if (JS_IsException(value)) return -1;
+        if (is_done) break;
+        array->u.array.u.values[*index] = value;
+        array->prop[0].u.value = js_int32(array->u.array.count = ++*index);
+    }
+    return 0;
+}
+
 /* A whole number as an index from the start, or from the end if it is negative. */
 INLINE uint32_t clamped(JSValueConst index, uint32_t count) {
     int at = JS_VALUE_GET_INT(index);

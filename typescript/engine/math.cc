@@ -23,6 +23,13 @@ template <class> struct numeric_limits {
 };
 }
 
+// Compiled code calls these directly.
+extern "C" {
+__attribute__((export_name("compiled_sin"))) double sin(double);
+__attribute__((export_name("compiled_cos"))) double cos(double);
+__attribute__((export_name("compiled_atan2"), flatten)) double atan2(double, double);
+}
+
 #define pow general_pow
 #include "ieee754.cc"
 #undef pow
@@ -34,7 +41,7 @@ double pow(double x, double exponent) {
 }
 
 // V8 has no C++ for `Math.hypot`. It divides by the largest number, and adds the squares by Kahan's summation.
-extern "C" __attribute__((always_inline)) double rookery_hypot(const double *numbers, int len) {
+extern "C" double rookery_hypot(const double *numbers, int len) {
     double largest = 0, sum = 0, excess = 0;
     bool has_nan = false;
     for (int i = 0; i < len; i++) {
@@ -50,9 +57,4 @@ extern "C" __attribute__((always_inline)) double rookery_hypot(const double *num
         sum = next;
     }
     return sqrt(sum) * largest;
-}
-
-double hypot(double a, double b) {
-    const double both[] = {a, b};
-    return rookery_hypot(both, 2);
 }

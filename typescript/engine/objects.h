@@ -55,6 +55,12 @@ INLINE void push_copies(JSObject *array, const JSValue *values, uint32_t count) 
     ROOKERY_SHORT for (uint32_t i = 0; i < count; i++) end[i] = js_dup(values[i]);
 }
 
+static no_inline JSValue array_of(JSContext *ctx, int count, JSValueConst *values) {
+    JSValue array = array_with_room(ctx, count);
+    if (!JS_IsException(array)) push_copies(JS_VALUE_GET_OBJ(array), values, count);
+    return array;
+}
+
 INLINE bool is_simple_to_free(JSObject *object) {
     int class_id = object->class_id;
     return !object->first_weak_ref && (class_id == JS_CLASS_OBJECT || class_id == JS_CLASS_ARRAY || class_id == JS_CLASS_BYTECODE_FUNCTION);

@@ -37,10 +37,13 @@ INLINE uint32_t hash_bits(uint64_t bits) {
     return (bits ^ bits >> 32) * 0xd6e8feb86659fd93 >> 32;
 }
 
+/* Keys are mostly seats or count up, and such neighbours share no bucket. */
+INLINE uint32_t hash_whole(uint32_t key) { return hash_bits(key >> 8) ^ (uint8_t)key ^ (uint8_t)key >> 4; }
+
 INLINE JSMapRecord *record_of(JSMapState *map, JSValueConst key) {
     bool is_int = JS_VALUE_GET_TAG(key) == JS_TAG_INT;
     if (!is_int && !is_object(key)) return map_find_record(js, map, map_normalize_key_const(js, key));
-    uint32_t hash = hash_bits(is_int ? (JSFloat64Union){.d = JS_VALUE_GET_INT(key)}.u64 : (uint32_t)key);
+    uint32_t hash = is_int ? hash_whole(key) : hash_bits((uint32_t)key);
     JSMapRecord *record = map->hash_table[hash & (map->hash_size - 1)];
     while (record && record->key != key && !(record->hash == hash && js_same_value_zero(js, record->key, key))) record = record->hash_next;
     return record;
@@ -160,4 +163,29 @@ ROOKERY_HELPER JSValue compiled_call(JSValue function, JSValue this, Arguments a
     result = kind == JS_CFUNC_generic ? code.generic(js, this, argc, argv) : code.generic_magic(js, this, argc, argv, callee->u.cfunc.magic);
     rt->current_stack_frame = frame.prev_frame;
     return result;
+}
+
+/* ---- `compiled_call` of a built-in function with one argument, which the name of the method suggests. These need no registers saved. ---- */
+
+INLINE JSValue ask_map(int shortcut, JSValue function, JSValue this, Arguments one) {
+    JSObject *callee = JS_VALUE_GET_OBJ(function), *object = JS_VALUE_GET_OBJ(this);
+    JSValue key = *ARGV(one);
+    bool is_int = JS_VALUE_GET_TAG(key) == JS_TAG_INT;
+    if (is_int && callee->shortcut == shortcut && is_object(this) && object->class_id == JS_CLASS_MAP + callee->u.cfunc.magic) {
+        uint32_t hash = hash_whole(key);
+        JSMapRecord *record = object->u.map_state->hash_table[hash & (object->u.map_state->hash_size - 1)];
+        while (record && record->hash != hash) record = record->hash_next;
+        if (!record || record->key == key) return shortcut == MAP_HAS ? js_bool(record) : record ? js_dup(record->value) : JS_UNDEFINED;
+    }
+    return compiled_call(function, this, one);
+}
+
+ROOKERY_HELPER JSValue compiled_call_get(JSValue function, JSValue this, Arguments one) { return ask_map(MAP_GET, function, this, one); }
+
+ROOKERY_HELPER JSValue compiled_call_has(JSValue function, JSValue this, Arguments one) { return ask_map(MAP_HAS, function, this, one); }
+
+ROOKERY_HELPER JSValue compiled_call_push(JSValue function, JSValue this, Arguments one) {
+    JSObject *callee = JS_VALUE_GET_OBJ(function);
+    JSValue length = callee->shortcut == PUSH ? without_frame(callee, this, 1, ARGV(one)) : JS_UNINITIALIZED;
+    return JS_IsUninitialized(length) ? compiled_call(function, this, one) : length;
 }

@@ -130,3 +130,21 @@ fn the_short_ways_of_built_in_functions_do_what_the_long_ways_do() {
         assert_eq!(answer(&module, ""), "[]");
     }
 }
+
+#[test]
+fn inlined_callbacks_patterns_and_math_do_what_the_interpreter_does() {
+    let members = "message(ctx, from, index) { ctx.send(from, observed(index)); }";
+    let text = format!("{}{}", include_str!("compiled/inlined.js"), class(members));
+    let modules = [interpreted(&text), module(&text)];
+    for index in 0.. {
+        let [expected, found] = modules.each_ref().map(|module| {
+            let said = answer(module, &index.to_string());
+            serde_json::from_str::<Vec<String>>(&said).unwrap_or_else(|_| panic!("case {index}: {said}"))
+        });
+        assert_eq!(expected.iter().zip(&found).find(|(a, b)| a != b), None, "case {index}");
+        assert_eq!(expected.len(), found.len(), "case {index}");
+        if expected.is_empty() {
+            return assert!(index > 300);
+        }
+    }
+}

@@ -57,7 +57,12 @@ pub(crate) enum Item {
         is_needed: bool,
     },
     Entry,
+    Gap(Vec<Item>),
 }
+
+/// A place for code without exits that is known only later.
+#[derive(Clone, Copy)]
+pub(crate) struct Gap(usize);
 
 pub(crate) struct Mark(usize, Vec<(ValType, bool)>);
 
@@ -73,7 +78,23 @@ pub(crate) struct Body {
 
 impl Body {
     pub(crate) fn emit(&mut self, expr: Expr) {
-        self.items.extend(expr.0.into_iter().map(Item::Code));
+        self.code(expr.0);
+    }
+
+    pub(crate) fn code(&mut self, code: impl IntoIterator<Item = Code>) {
+        self.items.extend(code.into_iter().map(Item::Code));
+    }
+
+    pub(crate) fn gap(&mut self) -> Gap {
+        self.items.push(Item::Gap(Vec::new()));
+        Gap(self.items.len() - 1)
+    }
+
+    pub(crate) fn fill(&mut self, gap: Gap, emit: impl FnOnce(&mut Self)) {
+        let added = self.aside(emit);
+        if let Item::Gap(items) = &mut self.items[gap.0] {
+            items.extend(added);
+        }
     }
 
     pub(crate) fn set(&mut self, register: Register, expr: impl Build) {
@@ -225,6 +246,7 @@ impl Body {
         for item in items {
             match item {
                 Item::Code(code) => writer.code(code),
+                Item::Gap(items) => self.write(writer, items),
                 Item::Hint(is_likely) => writer.hint(*is_likely),
                 Item::Leave(exit) => {
                     let depth = depth(writer, *exit);

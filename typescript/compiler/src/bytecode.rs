@@ -194,7 +194,7 @@ impl Op {
 }
 
 pub(crate) const DROP: Op = Op::Shuffle(1, &[]);
-const DUP: Op = Op::Shuffle(1, &[0, 0]);
+pub(crate) const DUP: Op = Op::Shuffle(1, &[0, 0]);
 
 /// The operations of a function, or why they cannot be read.
 pub(crate) fn decode(memory: &[u8], description: &Description, function: &Function) -> Result<Vec<Step>, String> {
@@ -212,7 +212,21 @@ pub(crate) fn decode(memory: &[u8], description: &Description, function: &Functi
             at: at as u32,
         };
         let (start, next) = (at as u32, (at + opcode.size) as u32);
-        steps.extend(instruction.ops().into_iter().map(|op| Step {
+        let ops = instruction.ops();
+        // `const { x } = point` has the instruction for methods.
+        if let (
+            Some(
+                &last @ Step {
+                    op: Op::Method(name), ..
+                },
+            ),
+            Op::Write(..),
+        ) = (steps.last(), ops[0])
+        {
+            steps.pop();
+            steps.extend([DUP, Op::Field(name)].map(|op| Step { op, ..last }));
+        }
+        steps.extend(ops.into_iter().map(|op| Step {
             at: start,
             next,
             op,

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
+use crate::bytecode::Variable;
+
 /// The number of a property's name.
 pub(crate) type Atom = u32;
 
@@ -20,9 +22,12 @@ pub(crate) struct Description {
     pub(crate) dispatcher: u32,
     pub(crate) empty_text: Atom,
     pub(crate) opcodes: Vec<Opcode>,
-    /// The original functions of `Math`, as values.
-    pub(crate) math: BTreeMap<String, u64>,
-    /// The atoms of their names, and of some globals.
+    /// Where `filter` and `map` put their results before they make an array.
+    pub(crate) gathered_at: u32,
+    pub(crate) math_object: Original,
+    pub(crate) math: BTreeMap<String, Original>,
+    pub(crate) scans: BTreeMap<Scan, Original>,
+    /// The atoms of some other globals and properties.
     pub(crate) names: BTreeMap<String, Atom>,
     /// The address of each atom's string, or 0.
     pub(crate) texts: Vec<u32>,
@@ -32,6 +37,28 @@ pub(crate) struct Description {
     /// The name of each property that holds a function, with the address of that function's bytecode, or 0 for a built-in one.
     pub(crate) methods: BTreeSet<(Atom, u32)>,
     pub(crate) functions: Vec<Function>,
+}
+
+/// A built-in property as it was before the script ran (`typescript/engine/originals.h`).
+#[derive(Debug, Deserialize)]
+pub(crate) struct Original {
+    pub(crate) name: Atom,
+    pub(crate) value: u64,
+    /// For `Math` and its functions: where the engine keeps the address of the present value.
+    pub(crate) place_at: u32,
+}
+
+/// A method of arrays that calls back for each element.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Scan {
+    Every,
+    Filter,
+    Find,
+    FindIndex,
+    Map,
+    Reduce,
+    Some,
 }
 
 #[derive(Debug, Deserialize)]
@@ -74,4 +101,23 @@ pub(crate) struct Function {
     pub(crate) constants: Vec<u64>,
     /// For each variable from outside: its number in the enclosing function, if that has it from outside too.
     pub(crate) inherited: Vec<Option<u16>>,
+    /// For each variable from outside: the local of the enclosing function, if it is one.
+    borrowed: Vec<Option<Borrowed>>,
+}
+
+#[derive(Debug, Clone, Copy, Deserialize)]
+enum Borrowed {
+    Argument(u16),
+    Variable(u16),
+}
+
+impl Function {
+    /// What a variable from outside is to the enclosing function.
+    pub(crate) fn source(&self, outer: u16, parent: &Self) -> Option<Variable> {
+        match self.borrowed.get(usize::from(outer))? {
+            Some(Borrowed::Argument(index)) => Some(Variable::Local(*index)),
+            Some(Borrowed::Variable(index)) => Some(Variable::Local(parent.arguments + index)),
+            None => self.inherited[usize::from(outer)].map(Variable::Outer),
+        }
+    }
 }

@@ -2,8 +2,12 @@
 
 mod calls;
 mod inlining;
+mod loops;
+mod math;
+mod merging;
 mod operators;
 mod properties;
+mod scans;
 mod variables;
 
 use wasm_encoder::ValType::I32;
@@ -14,6 +18,7 @@ use crate::code::Build;
 use crate::helpers::{self, Helper};
 use crate::image::Additions;
 use crate::layout::{tag, value};
+use crate::patterns::Pattern;
 use crate::script::{Script, Unit};
 use crate::translator::{Origin, Translator};
 
@@ -100,7 +105,17 @@ impl Translator<'_> {
             Op::Arithmetic(operator) if self.joins_text(operator) && self.ends_instruction() => self.join_text(),
             Op::Arithmetic(_) | Op::Bitwise(_) if self.expects_bigint() => self.bigint_operator(),
             Op::Object => self.new_object(),
+            Op::Array(_)
+                if let Some(pattern) = Pattern::after_literal(&self.unit.steps, &self.unit.flow, self.index) =>
+            {
+                self.unpack_literal(&pattern)
+            }
             Op::Array(count) => self.new_array(count),
+            Op::Closure(_) if self.inline_scan() => {
+                if !matches!(self.next_in_line(), Some(Op::Branch(..))) {
+                    return Some(After::Entry);
+                }
+            }
             Op::Closure(function) => self.new_closure(function),
             Op::Call(kind, count) => {
                 if self.math(kind, count).is_none() && !self.inline(kind, count) {
@@ -108,9 +123,8 @@ impl Translator<'_> {
                     return Some(After::Entry);
                 }
             }
-            Op::BeginLoop => self.begin_loop(),
-            Op::StepLoop(above) => self.step_loop(above.into()),
-            Op::EndLoop => self.end_loop(),
+            Op::BeginLoop if self.next_in_line().is_none_or(|next| matches!(next, Op::Jump(_))) => self.begin_loop(),
+            Op::StepLoop(above) if self.cursor(above.into()).is_none() => self.step_loop(above.into()),
             Op::Branch(when, target) => self.branch(when, target),
             Op::Jump(target) => return Some(self.jump(target)),
             Op::Return => return Some(self.leave()),
@@ -135,6 +149,8 @@ impl Translator<'_> {
                     self.push_from(operand.value, operand.origin);
                 }
             }
+            Op::Global(name) if name == self.script.description.math_object.name => self.math_object(),
+            Op::Field(name) | Op::Method(name) if self.math_property(name, op) => {}
             Op::Global(name) => self.global(name),
             Op::Field(name) if !self.expects_getter(name) => self.field(name)?,
             Op::Method(name) => self.method(name),
@@ -157,6 +173,9 @@ impl Translator<'_> {
             Op::TypeOf => self.type_of(),
             Op::Negate | Op::ToNumber => self.sign(op == Op::Negate)?,
             Op::Count(by) => self.count(by)?,
+            Op::BeginLoop => self.begin_pattern()?,
+            Op::StepLoop(above) => self.step_pattern(above.into())?,
+            Op::EndLoop => self.end_loop(),
             _ => return None,
         }
         Some(())

@@ -20,6 +20,9 @@ helpers! {
     Resume = resume(I32) -> I32;
     Overflow = overflow() -> I64;
     Call = call(I64, I64, I64) -> I64;
+    CallGet = call_get(I64, I64, I64) -> I64;
+    CallHas = call_has(I64, I64, I64) -> I64;
+    CallPush = call_push(I64, I64, I64) -> I64;
     Construct = construct(I64, I64, I64) -> I64;
     Closure = closure(I32, I32, I32) -> I64;
     Close = close(I32, I32);
@@ -53,12 +56,18 @@ helpers! {
     Remainder = remainder(F64, F64) -> F64;
     Power = power(F64, F64) -> F64;
     Math = math(I32, F64, F64) -> F64;
+    Sin = sin(F64) -> F64;
+    Cos = cos(F64) -> F64;
+    Atan2 = atan2(F64, F64) -> F64;
     Add = add(I64, I64) -> I64;
     Operator = operator(I64, I64, I32) -> I64;
     Object = object(I32, I32) -> I64;
     Array = array(I32, I32) -> I64;
+    MayGather = may_gather(I64) -> I32;
+    Gathered = gathered(I32) -> I64;
     BeginLoop = begin_loop(I32) -> I64;
     StepLoop = step_loop(I32, I32) -> I64;
+    StepEntries = step_entries(I32, I32) -> I32;
     MayLeave = may_leave(I64) -> I32;
 }
 

@@ -53,6 +53,17 @@ impl Additions {
         self.end - kind.bytes()
     }
 
+    /// The address of the next cache.
+    pub(crate) fn mark(&self) -> u32 {
+        self.end
+    }
+
+    /// Takes back the caches since the mark.
+    pub(crate) fn rewind(&mut self, mark: u32) {
+        self.end = mark;
+        self.globals.retain(|_, at| *at < mark);
+    }
+
     /// All functions share the cache of a global.
     pub(crate) fn global(&mut self, name: Atom) -> u32 {
         if !self.globals.contains_key(&name) {

@@ -70,7 +70,7 @@ impl Writer {
 
     pub(crate) fn code(&mut self, code: &Code) {
         match code {
-            Code::Block(_) | Code::If(_) => self.open.push(None),
+            Code::Block(_) | Code::Loop(_) | Code::If(_) => self.open.push(None),
             Code::End => {
                 if let Some(Some(label)) = self.open.pop() {
                     self.heights.remove(&label);

@@ -37,6 +37,16 @@ pub(crate) const fn float(number: f64) -> u64 {
     number.to_bits().wrapping_sub(FLOAT_ADDEND)
 }
 
+/// A whole number gets the tag of one.
+pub(crate) fn number(number: f64) -> u64 {
+    let is_whole = f64::from(number as i32).to_bits() == number.to_bits();
+    if is_whole {
+        value(tag::INT, number as i32 as u32)
+    } else {
+        float(number)
+    }
+}
+
 pub(crate) const fn tag_of(value: u64) -> i32 {
     (value >> 32) as i32
 }

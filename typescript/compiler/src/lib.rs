@@ -11,6 +11,7 @@
 mod bindings;
 mod body;
 mod bytecode;
+mod closures;
 mod code;
 mod description;
 mod flow;
@@ -22,6 +23,7 @@ mod jumps;
 mod layout;
 mod literals;
 mod module;
+mod patterns;
 mod script;
 mod selection;
 mod translator;

@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::bindings::{self, Binding};
-use crate::bytecode::{Op, Step, decode};
+use crate::bytecode::{Op, Step, Variable, decode};
 use crate::description::{Atom, Description, Function};
 use crate::flow::Flow;
 use crate::image::read;
 use crate::layout::{class, is_bigint, object, tag, tag_of};
 use crate::literals::Literals;
-use crate::{selection, wholes};
+use crate::patterns::Pattern;
+use crate::translator::Origin;
+use crate::{closures, selection, wholes};
 
 pub(crate) struct Script<'a> {
     memory: &'a [u8],
@@ -36,6 +38,8 @@ pub(crate) struct Unit<'a> {
     pub(crate) flow: Flow,
     pub(crate) literals: Literals,
     pub(crate) bindings: Vec<Binding>,
+    /// The address of the function that a variable is likely to hold.
+    pub(crate) closures: BTreeMap<Variable, u32>,
 }
 
 impl<'a> Script<'a> {
@@ -44,6 +48,7 @@ impl<'a> Script<'a> {
         let steps = functions.iter().map(|function| decode(memory, description, function));
         let mut steps = steps.collect::<Result<Vec<_>, _>>()?;
         let mut bindings = bindings::of(memory, description, &steps);
+        let mut closures = closures::of(functions, &steps);
         let mut only_getters: BTreeSet<Atom> = description.getters.iter().map(|getter| getter.1).collect();
         for step in steps.iter().flatten() {
             if let Op::SetField(name) | Op::DefineField(name) = step.op {
@@ -52,9 +57,16 @@ impl<'a> Script<'a> {
         }
         let bigint_fields = bigint_fields(&steps);
         let top_levels: Vec<u32> = description.modules.iter().map(|module| module.function).collect();
-        let chosen = selection::choose(functions, &steps, &top_levels).into_iter();
+        let chosen = selection::choose(description, &steps, &top_levels).into_iter();
         let unit = |index: usize| {
-            let flow = Flow::of(&functions[index], &steps[index])?;
+            let own = &steps[index];
+            let mut flow = Flow::of(&functions[index], own)?;
+            // A loop over a Map jumps past its pattern.
+            let patterns: Vec<_> = (0..own.len())
+                .filter_map(|step| Pattern::of_loop(own, &flow, step))
+                .collect();
+            flow.targets
+                .extend(patterns.iter().map(|pattern| own[pattern.last].next));
             wholes::guess(&mut steps[index], &flow);
             Some(Unit {
                 function: &functions[index],
@@ -62,6 +74,7 @@ impl<'a> Script<'a> {
                 flow,
                 steps: std::mem::take(&mut steps[index]),
                 bindings: std::mem::take(&mut bindings[index]),
+                closures: std::mem::take(&mut closures[index]),
             })
         };
         let units: Vec<Unit> = chosen.filter_map(unit).collect();
@@ -101,7 +114,17 @@ impl<'a> Script<'a> {
         let at = (tag_of(callee) == tag::OBJECT).then_some(callee as u32)?;
         let is_function = read::<2>(self.memory, at + object::CLASS) == class::FUNCTION as u64;
         let bytecode = is_function.then(|| read::<4>(self.memory, at + object::BYTECODE) as u32)?;
-        self.numbers.get(&bytecode).copied()
+        self.number_of(bytecode)
+    }
+
+    /// The number of the unit whose function has this address.
+    pub(crate) fn number_of(&self, function: u32) -> Option<u32> {
+        self.numbers.get(&function).copied()
+    }
+
+    /// The origin of what a variable of this unit holds, if that is likely to be a certain function.
+    pub(crate) fn guess_closure(&self, unit: &Unit, variable: Variable) -> Option<Origin> {
+        self.number_of(*unit.closures.get(&variable)?).map(Origin::Closure)
     }
 }
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::bytecode::Step;
-use crate::description::Function;
+use crate::bytecode::{Op, Step};
+use crate::description::{Description, Function};
 use crate::layout::{tag, value};
 
 /// Larger functions are mostly tables that are built once. Places in the bytecode must also fit 16 bits.
@@ -24,11 +24,16 @@ const BUSY: &[&[u8]] = &[b"runner", b"context", b"codec", b"synced", b"arguments
 /// The files of the SDK that are compiled only if a schema uses them, which shows in the closures that they have made.
 const BUSY_IF_USED: &[&[u8]] = &[b"inputs", b"fitting", b"stepping"];
 
+/// The methods of the SDK that are compiled if the script calls one of their name: `Math.random`, and `create` of a schema.
+const BUSY_IF_CALLED: &[&str] = &["random", "create"];
+
 /// The numbers of the functions to compile. Beyond the limit those with loops come first, and then the small ones.
-pub(crate) fn choose(functions: &[Function], steps: &[Vec<Step>], top_levels: &[u32]) -> Vec<usize> {
+pub(crate) fn choose(description: &Description, steps: &[Vec<Step>], top_levels: &[u32]) -> Vec<usize> {
+    let (functions, called) = (&description.functions, called_methods(description, steps));
     let mut chosen: Vec<usize> = (0..functions.len()).collect();
     let busy = busy_files(functions, top_levels);
-    chosen.retain(|index| is_worth_it(&functions[*index], &busy) && !top_levels.contains(&functions[*index].at));
+    chosen
+        .retain(|index| is_worth_it(&functions[*index], &busy, &called) && !top_levels.contains(&functions[*index].at));
     let goes_back = |step: &Step| step.op.target().is_some_and(|target| target <= step.at);
     chosen.sort_by_cached_key(|index| (!steps[*index].iter().any(goes_back), functions[*index].code_len));
     chosen.truncate(FUNCTIONS_MAX);
@@ -56,9 +61,27 @@ fn busy_files<'a>(functions: &'a [Function], top_levels: &[u32]) -> BTreeSet<&'a
     used.chain(BUSY.iter().copied()).collect()
 }
 
-fn is_worth_it(function: &Function, busy: &BTreeSet<&[u8]>) -> bool {
+/// The addresses of their functions.
+fn called_methods(description: &Description, steps: &[Vec<Step>]) -> BTreeSet<u32> {
+    let own = description
+        .functions
+        .iter()
+        .zip(steps)
+        .filter(|(function, _)| file_of_sdk(function).is_none());
+    let is_called = |name: &u32| own.clone().flat_map(|it| it.1).any(|step| step.op == Op::Method(*name));
+    let names = BUSY_IF_CALLED
+        .iter()
+        .map(|name| description.names[*name])
+        .filter(is_called);
+    names
+        .flat_map(|name| description.methods.range((name, 1)..=(name, u32::MAX)))
+        .map(|method| method.1)
+        .collect()
+}
+
+fn is_worth_it(function: &Function, busy: &BTreeSet<&[u8]>, called: &BTreeSet<u32>) -> bool {
     function.is_plain
         && function.code_len <= CODE_BYTES_MAX
         && function.captured.len() + usize::from(function.stack) <= VALUES_MAX
-        && file_of_sdk(function).is_none_or(|file| busy.contains(file))
+        && file_of_sdk(function).is_none_or(|file| busy.contains(file) || called.contains(&function.at))
 }

@@ -15,7 +15,7 @@ use crate::frame::Frame;
 use crate::image::Additions;
 use crate::layout::{Cache, frame, is_bigint, tag, tag_of};
 use crate::script::{Script, Unit};
-use crate::values::{Value, Values};
+use crate::values::{Value, Values, keep_common};
 
 /// Functions with so little bytecode tend to be called often.
 const SMALL_BYTES: u32 = 200;
@@ -31,14 +31,53 @@ pub(crate) enum Origin {
     Field(Atom),
     /// A method of the global `Math`.
     Math(Atom),
+    /// A closure of the unit with this number.
+    Closure(u32),
     Text,
     BigInt,
+}
+
+impl Origin {
+    pub(crate) fn of(constant: u64) -> Self {
+        match tag_of(constant) {
+            tag::STRING => Self::Text,
+            _ if is_bigint(constant) => Self::BigInt,
+            _ => Self::Constant(constant),
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Operand {
     pub(crate) value: Value,
     pub(crate) origin: Origin,
+}
+
+impl From<Value> for Operand {
+    fn from(value: Value) -> Self {
+        let origin = if let Value::Constant(bits) = value {
+            Origin::of(bits)
+        } else {
+            Origin::Unknown
+        };
+        Self { value, origin }
+    }
+}
+
+/// What reads and guards have shown at some place.
+pub(crate) struct Knowledge {
+    pub(crate) values: Values,
+    variables: BTreeMap<Variable, Value>,
+    fields: BTreeMap<(Value, Atom), Value>,
+}
+
+impl Knowledge {
+    pub(crate) fn common(mut self, other: Self) -> Self {
+        self.values.keep_common(&other.values);
+        keep_common(&mut self.variables, &other.variables);
+        keep_common(&mut self.fields, &other.fields);
+        self
+    }
 }
 
 pub(crate) struct Translator<'a> {
@@ -109,19 +148,42 @@ impl<'a> Translator<'a> {
 
     /// Whether this translation, which commits nothing, has succeeded. Otherwise it is taken back.
     pub(crate) fn attempt(&mut self, translate: impl FnOnce(&mut Self) -> Option<()>) -> bool {
-        let mark = self.body.mark();
-        let known = (
-            self.values.clone(),
-            self.stack.clone(),
-            self.slots.clone(),
-            self.fields.clone(),
-        );
+        let (mark, first_cache) = (self.body.mark(), self.additions.mark());
+        let (known, stack, slots) = (self.knowledge(), self.stack.clone(), self.slots.clone());
         let has_succeeded = translate(self).is_some();
         if !has_succeeded {
             self.body.rewind(mark);
-            (self.values, self.stack, self.slots, self.fields) = known;
+            self.additions.rewind(first_cache);
+            self.caches.retain(|_, at| *at < first_cache);
+            self.restore(known);
+            (self.stack, self.slots) = (stack, slots);
         }
         has_succeeded
+    }
+
+    pub(crate) fn knowledge(&self) -> Knowledge {
+        Knowledge {
+            values: self.values.clone(),
+            variables: self.variables.clone(),
+            fields: self.fields.clone(),
+        }
+    }
+
+    pub(crate) fn restore(&mut self, known: Knowledge) {
+        (self.values, self.variables, self.fields) = (known.values, known.variables, known.fields);
+    }
+
+    /// The operand that so many lie on, if it is a constant. This reads no slot.
+    pub(crate) fn constant(&self, below: usize) -> Option<u64> {
+        match self.stack[self.stack.len() - 1 - below].0? {
+            Value::Constant(bits) => Some(bits),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn push_all(&mut self, operands: impl IntoIterator<Item = Operand>) {
+        self.stack
+            .extend(operands.into_iter().map(|it| (Some(it.value), it.origin)));
     }
 
     pub(crate) fn depth(&self) -> usize {
@@ -133,12 +195,7 @@ impl<'a> Translator<'a> {
     }
 
     pub(crate) fn push_constant(&mut self, bits: u64) {
-        let origin = match tag_of(bits) {
-            tag::STRING => Origin::Text,
-            _ if is_bigint(bits) => Origin::BigInt,
-            _ => Origin::Constant(bits),
-        };
-        self.push_from(Value::Constant(bits), origin);
+        self.push_from(Value::Constant(bits), Origin::of(bits));
     }
 
     pub(crate) fn push_from(&mut self, value: Value, origin: Origin) {

@@ -26,6 +26,16 @@ pub(crate) enum Value {
     Boxed(Register),
 }
 
+impl Value {
+    pub(crate) fn is_number(self) -> bool {
+        match self {
+            Self::Constant(bits) => number_of(bits).is_some(),
+            Self::Int(_) | Self::Number(_) => true,
+            Self::Bool(_) | Self::Boxed(_) => false,
+        }
+    }
+}
+
 #[derive(Clone, Default)]
 pub(crate) struct Values {
     /// Floats whose guard is still to come.
@@ -38,6 +48,13 @@ pub(crate) struct Values {
     uncounted: BTreeSet<Value>,
     /// Strings that are atoms.
     names: BTreeSet<Value>,
+    /// For a number that is costly to compute, a float that is at most as large.
+    pub(crate) lower_bounds: BTreeMap<Value, Register>,
+}
+
+/// Keeps the entries that both have.
+pub(crate) fn keep_common<K: Ord, V: PartialEq>(one: &mut BTreeMap<K, V>, other: &BTreeMap<K, V>) {
+    one.retain(|key, value| other.get(key) == Some(value));
 }
 
 /// The float of a boxed number; NaN for anything else.
@@ -55,6 +72,14 @@ pub(crate) fn int_of(bits: u64) -> Option<i32> {
 }
 
 impl Values {
+    /// Keeps what is known on another branch too. Both are settled.
+    pub(crate) fn keep_common(&mut self, other: &Self) {
+        keep_common(&mut self.unboxed, &other.unboxed);
+        keep_common(&mut self.boxed, &other.boxed);
+        self.objects = &self.objects & &other.objects;
+        self.uncounted = &self.uncounted & &other.uncounted;
+    }
+
     pub(crate) fn note_object(&mut self, value: Value) {
         self.objects.insert(value);
     }
@@ -93,11 +118,16 @@ impl Values {
 
     /// The result of arithmetic that gives NaN whenever one of these operands is NaN.
     pub(crate) fn derive(&mut self, body: &mut Body, operands: &[Value], result: Expr) -> Value {
-        let floats: Vec<_> = operands.iter().filter_map(|operand| self.float_of(*operand)).collect();
-        self.unsettled.retain(|float| !floats.contains(float));
+        self.cover(operands);
         let result = body.bind(F64, result);
         self.unsettled.push(result);
         Value::Number(result)
+    }
+
+    /// Leaves it to the caller to guard that these are numbers.
+    pub(crate) fn cover(&mut self, operands: &[Value]) {
+        let floats: Vec<_> = operands.iter().filter_map(|operand| self.float_of(*operand)).collect();
+        self.unsettled.retain(|float| !floats.contains(float));
     }
 
     pub(crate) fn float_of(&self, value: Value) -> Option<Register> {

@@ -16,6 +16,7 @@ const SHARED: &str = "let outer = 3;
 const FIXED = 1.25, root = Math.sqrt;
 function twice(a, b) { a += b; return a; }
 function dot(a, b) { return a.x * b.x + a.y * b.y + outer; }
+function pick(a, b, from) { if (a > b) a = from.x; else if (!b) return from; return a && b - 1; }
 function mix(into, from, by) { into.x = from.y * by; into.y = twice(into.x, from.x); return into; }
 ";
 

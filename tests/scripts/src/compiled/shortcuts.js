@@ -49,6 +49,8 @@ const ON_ALL = [
   (it) => Object.values(it),
   (it) => ({ ...it }),
   (it) => ({ a: 0, ...it, z: 9 }),
+  (it) => Object.assign({ a: 0, b: 0, shown: 0 }, it),
+  (it) => Object.assign(it, { a: [7] }, { b: 8, a: 9 }),
   (it) => Object.isFrozen(it),
   (it) => [Object.isFrozen(Object.freeze(it)), Reflect.set(it, 0, 8), Reflect.set(it, "a", 8)],
   (it) => ["a", "0", 2, "02", 1.5, "length"].map((key) => [key in it, Object.hasOwn(it, key), it[key]]),
@@ -97,6 +99,12 @@ function withAndWithoutFrame() {
   const [view, map, pairs] = [new DataView(new ArrayBuffer(12), 1, 10), new Map([1, 0, 2.5, "1", NaN].map((key, at) => [key, at])), []];
   const framed = (holder, name, ...values) => outcome(() => Reflect.apply(holder[name], holder, values));
   for (const key of [1, -0, 0.5 * 2, 2.5, "1", NaN, 7, map]) pairs.push([outcome(() => map.get(key)), framed(map, "get", key)]);
+  const wholes = [-1, 255, 256, 2 ** 31 - 1, -(2 ** 31)];
+  const floats = new Set(new Float64Array(wholes));
+  for (const key of wholes) pairs.push([floats.has(key), true], [floats.has(key ^ 1), false]);
+  for (const make of [() => map, () => map.keys(), () => floats.entries(), () => map.values().drop(1)]) {
+    pairs.push([shown([0, ...make()]), shown([0].concat(Array.from(make())))]);
+  }
   for (const kind of ["Uint8", "Int32", "Uint32", "Float32", "Float64", "Int16"]) {
     for (const [at, number, isLittle] of [
       [1, -2, true],

@@ -1,18 +1,18 @@
-//! Calls, new objects, and loops over iterables: the effects that can throw.
+//! Calls and new objects: the effects that can throw.
 
-use wasm_encoder::ValType::{I32, I64};
+use wasm_encoder::ValType::I64;
 
 use crate::body::FRAME;
 use crate::bytecode::{CallKind, Op, Variable};
 use crate::code::{Build, Code, Expr, call};
 use crate::helpers::{self, DISPATCHER, Helper};
-use crate::layout::{Cache, UNDEFINED, UNINITIALIZED, array_loops, bytecode, class, object, tag, tag_of, value};
+use crate::layout::{Cache, UNDEFINED, bytecode, class, object, tag, tag_of};
 use crate::script::Method;
 use crate::translator::{Origin, Translator};
 use crate::values::Value;
 
 /// The conditions under which a callee is not what has been guessed.
-fn is_not(callee: &Expr, guess: Method) -> Vec<Expr> {
+pub(super) fn is_not(callee: &Expr, guess: Method) -> Vec<Expr> {
     let (is_primitive, function) = (callee.clone().tag().differs(tag::OBJECT), callee.clone().payload());
     let class = function.clone().load16(object::CLASS);
     match guess {
@@ -29,7 +29,7 @@ fn is_not(callee: &Expr, guess: Method) -> Vec<Expr> {
 }
 
 impl Translator<'_> {
-    fn slot(&self, depth: usize) -> Expr {
+    pub(super) fn slot(&self, depth: usize) -> Expr {
         FRAME.plus(self.frame.slot_at(depth))
     }
 
@@ -52,7 +52,9 @@ impl Translator<'_> {
 
     pub(super) fn call(&mut self, kind: CallKind, count: u16) {
         let before = if kind == CallKind::Function { 1 } else { 2 };
-        let guess = match self.peek(count.into()).origin {
+        let origin = self.peek(count.into()).origin;
+        let guess = match origin {
+            Origin::Closure(number) => Some(Method::Unit(number)),
             Origin::Field(name) if kind == CallKind::Method => self.script.guess_method(name),
             _ => None,
         };
@@ -82,7 +84,10 @@ impl Translator<'_> {
             (_, None) => invoke(DISPATCHER),
             (_, Some(guess)) => {
                 let direct = match guess {
-                    Method::BuiltIn => call(Helper::Call, [boxed[callee].clone(), this.clone(), arguments.clone()]),
+                    Method::BuiltIn => call(
+                        self.caller_of(origin, count),
+                        [boxed[callee].clone(), this.clone(), arguments.clone()],
+                    ),
                     Method::Unit(number) => invoke(helpers::unit(number)),
                 };
                 let result = self.body.register(I64);
@@ -96,6 +101,18 @@ impl Translator<'_> {
         };
         spare.extend(held);
         self.complete_with(result, Origin::Unknown, spare);
+    }
+
+    /// The helper that calls a built-in function from there.
+    fn caller_of(&self, origin: Origin, count: u16) -> Helper {
+        let common = [
+            ("get", Helper::CallGet),
+            ("has", Helper::CallHas),
+            ("push", Helper::CallPush),
+        ];
+        let fits =
+            |(name, _): &(&str, Helper)| count == 1 && origin == Origin::Field(self.script.description.names[*name]);
+        common.into_iter().find(fits).map_or(Helper::Call, |it| it.1)
     }
 
     /// Reads a property as a call.
@@ -149,100 +166,5 @@ impl Translator<'_> {
             spare,
         );
         self.values.note_object(closure);
-    }
-
-    /// A loop has three slots: an iterator, its `next` and a mark. An array has itself and a cursor (`typescript/engine/helpers.h`).
-    pub(super) fn begin_loop(&mut self) {
-        let list = self.peek(0).value;
-        let list = self.boxed(list);
-        self.flush();
-        let (first, loops) = (self.depth() - 1, self.script.description.array_loops_at);
-        let shape = list.clone().payload().load32(object::SHAPE);
-        let mut misses = vec![
-            list.tag().differs(tag::OBJECT),
-            shape.differs(0.load32(loops + array_loops::SHAPE)),
-            self.are_array_loops_stale(),
-        ];
-        misses.extend([0, 1].map(|method| {
-            let found = 0.load32(loops + array_loops::PLACES + 4 * method).load64(0);
-            found.with(Code::I64Ne, 0.load64(loops + array_loops::METHODS + 8 * method))
-        }));
-        self.forget_slots(first);
-        self.push_slot();
-        self.let_others_run();
-        let (mark, cursor_at) = (self.body.register(I64), self.frame.slot_at(first + 1));
-        let helper = call(Helper::BeginLoop, [self.slot(first)]);
-        self.body.unless(
-            misses,
-            |body| {
-                body.emit(FRAME.store64(cursor_at, UNINITIALIZED));
-                body.set(mark, value(tag::CATCH, 0));
-            },
-            |body| body.set(mark, helper),
-        );
-        let mark = self.complete_with(mark.expr(), Origin::Unknown, Vec::new());
-        self.values.note_uncounted(mark);
-    }
-
-    fn are_array_loops_stale(&self) -> Expr {
-        let description = self.script.description;
-        let epoch = 0.load32(description.array_loops_at + array_loops::EPOCH);
-        epoch.differs(0.load32(description.epoch_at))
-    }
-
-    pub(super) fn step_loop(&mut self, above: usize) {
-        self.flush();
-        let (top, first) = (self.depth(), self.depth() - 3 - above);
-        self.forget_slots(first);
-        let array = self.body.bind(I32, FRAME.load32(self.frame.slot_at(first)));
-        let cursor = self.body.bind(I64, FRAME.load64(self.frame.slot_at(first + 1)));
-        let misses = vec![
-            cursor.tag().differs(tag::UNINITIALIZED),
-            cursor.payload().with(Code::I32GeU, array.load32(object::COUNT)),
-        ];
-        let place = array
-            .load32(object::ELEMENTS)
-            .plus(cursor.payload().with(Code::I32Shl, 3));
-        let (done, cursor_at, top_at) = (
-            self.body.register(I64),
-            self.frame.slot_at(first + 1),
-            self.frame.slot_at(top),
-        );
-        let (here, helper) = (self.place(), call(Helper::StepLoop, [self.slot(first), self.slot(top)]));
-        self.forget_shared();
-        let values = &self.values;
-        self.body.unless(
-            misses,
-            |body| {
-                let element = body.bind(I64, place.load64(0));
-                values.retain(body, Value::Boxed(element));
-                body.emit(FRAME.store64(top_at, element));
-                body.emit(FRAME.store64(cursor_at, cursor.with(Code::I64Add, 1_u64)));
-                body.set(done, value(tag::BOOL, 0));
-            },
-            |body| {
-                body.emit(here);
-                body.set(done, helper);
-            },
-        );
-        self.push_slot();
-        self.complete_with(done.expr(), Origin::Unknown, Vec::new());
-        let done = self.body.bind(I32, done.payload());
-        self.refine_top(Value::Bool(done));
-    }
-
-    pub(super) fn end_loop(&mut self) {
-        let (mark, next, iterator) = (self.pop().value, self.pop().value, self.pop().value);
-        self.values.note_uncounted(mark);
-        let (next, iterator) = (self.boxed(next), self.boxed(iterator));
-        let is_in_doubt = next
-            .clone()
-            .tag()
-            .differs(tag::UNINITIALIZED)
-            .either(self.are_array_loops_stale());
-        self.body
-            .when(iterator.tag().differs(tag::UNDEFINED).both(is_in_doubt), |body| {
-                body.guard(call(Helper::MayLeave, [next]).zero());
-            });
     }
 }

@@ -1,21 +1,33 @@
-//! Small functions without jumps, such as those of vectors, are translated in the place of a call whose callee is a constant.
+//! Small functions without loops, such as those of vectors, are translated in the place of a call whose callee is known or guessed.
 //!
 //! They get no frame. If a guard fails in one, the interpreter begins before the call and makes it. So their assignments to fields wait
 //! until the last guard has passed.
 
+use std::collections::BTreeMap;
+
+use wasm_encoder::BlockType;
 use wasm_encoder::ValType::{I32, I64};
 
+use super::calls::is_not;
+use super::merging::Edge;
 use crate::bindings::Binding;
 use crate::bytecode::{CallKind, Check, Op, Variable};
-use crate::code::{Build, Register};
+use crate::code::{Build, Code, Register};
 use crate::description::Atom;
-use crate::layout::{UNDEFINED, tag};
-use crate::script::Unit;
+use crate::layout::{REFERENCE_VALUE, UNDEFINED, UNINITIALIZED, object, tag};
+use crate::patterns::Pattern;
+use crate::script::{Method, Unit};
 use crate::translator::{Operand, Origin, Translator};
 use crate::values::Value;
 
 /// The steps of a callee with all that it calls.
 const STEPS_MAX: usize = 96;
+
+/// The steps of a callee with branches, of which a call runs only some.
+const BRANCHING_STEPS_MAX: usize = 48;
+
+/// The target of `return`.
+const END: u32 = u32::MAX;
 
 /// The steps that a function takes in, for each of its own.
 const GROWTH_MAX: usize = 4;
@@ -27,26 +39,62 @@ struct Assignment {
     value: Value,
 }
 
-struct Inlined {
+pub(super) struct Inlined {
     steps_left: usize,
     assignments: Vec<Assignment>,
+    /// The outer variables of the callees that have been checked before the loop around this place, by callee and unit.
+    pub(super) opened: BTreeMap<(Value, u32), Vec<Operand>>,
 }
 
-impl Translator<'_> {
+/// What a frame would have.
+pub(super) struct Activation<'a> {
+    unit: &'a Unit<'a>,
+    locals: Vec<Operand>,
+    /// Inlined code assigns to none of them, so they are read at its start.
+    outers: Vec<Operand>,
+    /// Whether each step runs exactly once, as an assignment that waits must.
+    is_certain: bool,
+    /// The ways to each target ahead, for which a block is open.
+    edges: BTreeMap<u32, Vec<Edge>>,
+}
+
+impl<'a> Activation<'a> {
+    pub(super) fn new(unit: &'a Unit<'a>, mut locals: Vec<Operand>, outers: Vec<Operand>, is_certain: bool) -> Self {
+        locals.truncate(unit.function.arguments.into());
+        locals.resize(unit.function.captured.len(), Value::Constant(UNDEFINED).into());
+        let targets = &unit.flow.targets;
+        let edges = targets
+            .iter()
+            .chain(targets.first().and(Some(&END)))
+            .map(|target| (*target, Vec::new()))
+            .collect();
+        Self {
+            unit,
+            locals,
+            outers,
+            is_certain: is_certain && targets.is_empty(),
+            edges,
+        }
+    }
+
+    fn held(&self, variable: Variable) -> Operand {
+        match variable {
+            Variable::Local(local) => self.locals[usize::from(local)],
+            Variable::Outer(outer) => self.outers[usize::from(outer)],
+        }
+    }
+}
+
+impl<'a> Translator<'a> {
     /// Whether it has translated this call.
     pub(super) fn inline(&mut self, kind: CallKind, count: u16) -> bool {
-        let has_room = self.inlined_steps < STEPS_MAX + GROWTH_MAX * self.unit.steps.len();
-        if !has_room || self.callee(kind, count).is_none() {
+        let expand = |it: &mut Self, inlined: &mut Inlined| it.expand(kind, count, true, inlined);
+        let Some(inlined) = self
+            .callee(kind, count)
+            .and_then(|_| self.try_inlining(STEPS_MAX, expand))
+        else {
             return false;
-        }
-        let mut inlined = Inlined {
-            steps_left: STEPS_MAX,
-            assignments: Vec::new(),
         };
-        if !self.attempt(|it| it.expand(kind, count, &mut inlined)) {
-            return false;
-        }
-        self.inlined_steps += STEPS_MAX - inlined.steps_left;
         if inlined.assignments.is_empty() {
             return true;
         }
@@ -62,72 +110,211 @@ impl Translator<'_> {
         true
     }
 
-    fn callee(&mut self, kind: CallKind, count: u16) -> Option<usize> {
-        let (CallKind::Function, Value::Constant(callee)) = (kind, self.peek(count.into()).value) else {
-            return None;
+    /// None, with nothing done, if the translation fails or the function has grown enough.
+    pub(super) fn try_inlining(
+        &mut self,
+        steps_max: usize,
+        translate: impl FnOnce(&mut Self, &mut Inlined) -> Option<()>,
+    ) -> Option<Inlined> {
+        let has_room = self.inlined_steps < STEPS_MAX + GROWTH_MAX * self.unit.steps.len();
+        let mut inlined = Inlined {
+            steps_left: steps_max,
+            assignments: Vec::new(),
+            opened: BTreeMap::new(),
         };
-        let number = self.script.unit_of(callee)? as usize;
-        let unit = &self.script.units[number];
-        (unit.flow.targets.is_empty() && unit.steps.len() <= STEPS_MAX && unit.function.references == 0)
-            .then_some(number)
+        (has_room && self.attempt(|it| translate(it, &mut inlined))).then_some(())?;
+        self.inlined_steps += steps_max - inlined.steps_left;
+        Some(inlined)
     }
 
-    fn expand(&mut self, kind: CallKind, count: u16, inlined: &mut Inlined) -> Option<()> {
-        let script = self.script;
-        let unit = &script.units[self.callee(kind, count)?];
-        inlined.steps_left = inlined.steps_left.checked_sub(unit.steps.len())?;
-        let undefined = Operand {
-            value: Value::Constant(UNDEFINED),
-            origin: Origin::Unknown,
+    pub(super) fn callee(&mut self, kind: CallKind, count: u16) -> Option<u32> {
+        let Operand { value, origin } = self.peek(count.into());
+        let number = match (kind, value, origin) {
+            (CallKind::Function, Value::Constant(callee), _) => self.script.unit_of(callee)?,
+            (CallKind::Function, Value::Boxed(_), Origin::Closure(number)) => number,
+            _ => return None,
         };
-        let mut locals = self.pop_many(count.into());
-        self.pop();
-        locals.truncate(unit.function.arguments.into());
-        locals.resize(unit.function.captured.len(), undefined);
-        let depth = self.depth();
-        for step in &unit.steps {
+        let unit = &self.script.units[number as usize];
+        let steps_max = if unit.flow.targets.is_empty() {
+            STEPS_MAX
+        } else {
+            BRANCHING_STEPS_MAX
+        };
+        (unit.steps.len() <= steps_max).then_some(number)
+    }
+
+    fn expand(&mut self, kind: CallKind, count: u16, is_certain: bool, inlined: &mut Inlined) -> Option<()> {
+        let number = self.callee(kind, count)?;
+        let unit = &self.script.units[number as usize];
+        let (arguments, callee) = (self.pop_many(count.into()), self.pop().value);
+        let outers = inlined
+            .opened
+            .get(&(callee, number))
+            .cloned()
+            .or_else(|| self.open(callee, number))?;
+        self.run(Activation::new(unit, arguments, outers, is_certain), inlined)
+    }
+
+    /// The outer variables of a callee, behind guards that it is a closure of this unit.
+    pub(super) fn open(&mut self, callee: Value, number: u32) -> Option<Vec<Operand>> {
+        let (unit, boxed) = (&self.script.units[number as usize], self.boxed(callee));
+        self.values.note_object(callee);
+        if !matches!(callee, Value::Constant(_)) {
+            for miss in is_not(&boxed, Method::Unit(number)) {
+                self.body.guard(miss);
+            }
+        }
+        self.outers(unit, |it, outer| {
+            let reference = boxed
+                .clone()
+                .payload()
+                .load32(object::REFERENCES)
+                .load32(4 * u32::from(outer));
+            Some(Value::Boxed(it.body.bind(I64, reference.load32(REFERENCE_VALUE).load64(0))).into())
+        })
+    }
+
+    /// The outer variables of a closure that is not made, in this function or in an inlined one.
+    pub(super) fn outers_in_place(&mut self, unit: &Unit, within: Option<&Activation>) -> Option<Vec<Operand>> {
+        self.outers(unit, |it, outer| match within {
+            Some(parent) => Some(parent.held(unit.function.source(outer, parent.unit.function)?)),
+            None => {
+                it.read(unit.function.source(outer, it.unit.function)?, Check::Nothing);
+                Some(it.pop())
+            }
+        })
+    }
+
+    fn outers(&mut self, unit: &Unit, of_closure: impl Fn(&mut Self, u16) -> Option<Operand>) -> Option<Vec<Operand>> {
+        let read = |(outer, binding): (u16, &Binding)| match *binding {
+            Binding::Closure => of_closure(self, outer),
+            Binding::Constant(bits) => Some(Value::Constant(bits).into()),
+            Binding::At(at) => Some(Value::Boxed(self.body.bind(I64, 0.load64(at))).into()),
+        };
+        (0..).zip(&unit.bindings).map(read).collect()
+    }
+
+    /// Translates the function, and pushes its result.
+    pub(super) fn run(&mut self, mut active: Activation, inlined: &mut Inlined) -> Option<()> {
+        let (steps, base) = (&active.unit.steps, self.depth());
+        inlined.steps_left = inlined.steps_left.checked_sub(steps.len())?;
+        self.body
+            .code(active.edges.keys().map(|_| Code::Block(BlockType::Empty)));
+        let (mut index, mut is_reached) = (0, true);
+        while let Some(step) = steps.get(index) {
+            if active.edges.contains_key(&step.at) {
+                if is_reached {
+                    self.go_to(&mut active, step.at, base)?;
+                }
+                self.pop_many(self.depth() - base);
+                active.locals = self.arrive(&mut active)?;
+                self.push_all(active.locals.split_off(active.unit.function.captured.len()));
+            } else if !is_reached {
+                return None;
+            }
             match step.op {
-                Op::Return => return (self.depth() == depth + 1).then_some(()),
-                Op::Read(Variable::Local(local), _)
-                | Op::Write(Variable::Local(local), _)
-                | Op::Uninitialize(local)
-                    if unit.flow.is_checked[usize::from(local)] =>
-                {
-                    return None;
-                }
-                Op::Read(Variable::Local(local), _) => {
-                    let Operand { value, origin } = locals[usize::from(local)];
-                    self.push_from(value, origin);
-                }
-                Op::Write(Variable::Local(local), _) => locals[usize::from(local)] = self.pop(),
-                Op::Uninitialize(_) => {}
-                Op::Read(Variable::Outer(outer), check) => self.read_binding(unit, outer, check)?,
-                Op::Call(kind, count) => {
-                    if self.math(kind, count).is_none() {
-                        self.expand(kind, count, inlined)?;
+                Op::Return if self.depth() != base + 1 => return None,
+                Op::Return if active.edges.is_empty() => return Some(()),
+                Op::Return => self.go_to(&mut active, END, base)?,
+                Op::Jump(target) => self.go_to(&mut active, target, base)?,
+                Op::Branch(when, target) => self.fork(&mut active, when, target, base)?,
+                _ => index = self.inline_step(&mut active, index, inlined)?,
+            }
+            (index, is_reached) = (index + 1, step.op.goes_on());
+        }
+        self.pop_many(self.depth() - base);
+        let result = self.arrive(&mut active)?;
+        self.push_all(result);
+        Some(())
+    }
+
+    /// Notes a way to a target, and returns how many blocks lie before it. None for a jump backward.
+    fn add_edge(&mut self, active: &mut Activation, target: u32, base: usize) -> Option<u32> {
+        let mut operands = if target == END {
+            Vec::new()
+        } else {
+            active.locals.clone()
+        };
+        operands.extend((0..self.depth() - base).rev().map(|below| self.peek(below)));
+        active.edges.get_mut(&target)?.push(self.edge(operands));
+        Some(active.edges.range(..target).count() as u32)
+    }
+
+    fn go_to(&mut self, active: &mut Activation, target: u32, base: usize) -> Option<()> {
+        self.values.settle(&mut self.body);
+        let depth = self.add_edge(active, target, base)?;
+        self.body.code([Code::Br(depth)]);
+        Some(())
+    }
+
+    fn fork(&mut self, active: &mut Activation, when: bool, target: u32, base: usize) -> Option<()> {
+        let condition = self.pop().value;
+        self.values.settle(&mut self.body);
+        let truth = self.values.truth(&mut self.body, condition);
+        self.body.emit(truth.then(Code::If(BlockType::Empty)));
+        self.body.code((!when).then_some(Code::Else));
+        let depth = self.add_edge(active, target, base)?;
+        self.body.code([Code::Br(depth + 1), Code::End]);
+        Some(())
+    }
+
+    /// Ends the block of the next target.
+    fn arrive(&mut self, active: &mut Activation) -> Option<Vec<Operand>> {
+        let (_, edges) = active.edges.pop_first()?;
+        self.body.code([Code::End]);
+        (!edges.is_empty()).then(|| self.merge(edges))
+    }
+
+    /// Returns the index of the last step that it has translated.
+    fn inline_step(&mut self, active: &mut Activation, index: usize, inlined: &mut Inlined) -> Option<usize> {
+        let unit = active.unit;
+        match unit.steps[index].op {
+            Op::Read(variable, check) => {
+                let Operand { value, origin } = self.checked(active, variable, check)?;
+                self.push_from(value, self.script.guess_closure(unit, variable).unwrap_or(origin));
+            }
+            Op::Write(variable @ Variable::Local(local), check) => {
+                self.checked(active, variable, check)?;
+                active.locals[usize::from(local)] = self.pop();
+            }
+            Op::Uninitialize(local) => active.locals[usize::from(local)] = Value::Constant(UNINITIALIZED).into(),
+            Op::Close(_) => {}
+            Op::Call(kind, count) => self
+                .math(kind, count)
+                .or_else(|| self.expand(kind, count, active.is_certain, inlined))?,
+            Op::SetField(name) if active.is_certain => self.assign_later(name, inlined)?,
+            op if self.misses_assignment(op, inlined) => return None,
+            Op::Closure(_) => {
+                let site = self.scan_site(unit, index).filter(|site| !site.gathers())?;
+                return self.scan(&site, Some(active), inlined).map(|()| site.last);
+            }
+            Op::Array(count) => {
+                let pattern = Pattern::after_literal(&unit.steps, &unit.flow, index)?;
+                self.guard_array_loops();
+                for (local, operand) in pattern.locals.iter().zip(self.pop_many(count.into())) {
+                    if let Some(local) = local {
+                        active.locals[usize::from(*local)] = operand;
                     }
                 }
-                Op::SetField(name) => self.assign_later(name, inlined)?,
-                op if self.misses_assignment(op, inlined) => return None,
-                _ => self.compute(*step)?,
+                return Some(pattern.last);
             }
+            _ => self.compute(unit.steps[index])?,
         }
-        None
+        Some(index)
     }
 
-    fn read_binding(&mut self, unit: &Unit, outer: u16, check: Check) -> Option<()> {
-        match unit.bindings[usize::from(outer)] {
-            Binding::Closure => return None,
-            Binding::Constant(bits) => self.push_constant(bits),
-            Binding::At(at) => {
-                let value = self.body.bind(I64, 0.load64(at));
-                if check == Check::Initialized {
-                    self.body.guard(value.tag().equals(tag::UNINITIALIZED));
-                }
-                self.push(Value::Boxed(value));
+    /// What a variable holds, behind the guard that this check needs.
+    fn checked(&mut self, active: &Activation, variable: Variable, check: Check) -> Option<Operand> {
+        let operand = active.held(variable);
+        let is_set = matches!(variable, Variable::Local(local) if !active.unit.flow.is_checked[usize::from(local)]);
+        match (check, operand.value) {
+            (Check::Uninitialized, _) | (Check::Initialized, Value::Constant(UNINITIALIZED)) => return None,
+            (Check::Initialized, Value::Boxed(boxed)) if !is_set && !self.values.is_object(operand.value) => {
+                self.body.guard(boxed.tag().equals(tag::UNINITIALIZED));
             }
+            _ => {}
         }
-        Some(())
+        Some(operand)
     }
 
     fn assign_later(&mut self, name: Atom, inlined: &mut Inlined) -> Option<()> {
@@ -148,7 +335,9 @@ impl Translator<'_> {
                 waits(name) && !self.fields.contains_key(&(holder, name))
             }
             Op::Method(name) | Op::Global(name) => waits(name),
-            Op::Length | Op::Element | Op::InstanceOf | Op::Has => !inlined.assignments.is_empty(),
+            Op::Length | Op::Element | Op::Array(_) | Op::BeginLoop | Op::Closure(_) | Op::InstanceOf | Op::Has => {
+                !inlined.assignments.is_empty()
+            }
             _ => false,
         }
     }

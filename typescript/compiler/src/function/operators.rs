@@ -1,21 +1,13 @@
-//! Operators, and the functions of `Math`. Arithmetic is that of floats, whatever the tags.
+//! Operators. Arithmetic is that of floats, whatever the tags.
 
 use wasm_encoder::ValType::{F64, I32, I64};
 
-use crate::bytecode::{Arithmetic, Bitwise, CallKind, Op, Order, Test};
+use crate::bytecode::{Arithmetic, Bitwise, Op, Order, Test};
 use crate::code::{Build, Code, Expr, call};
 use crate::helpers::{Helper, UNKNOWN};
-use crate::layout::{number_of, tag, tag_of};
+use crate::layout::{number, number_of, tag, tag_of};
 use crate::translator::{Operand, Origin, Translator};
-use crate::values::{Value, as_float, int_of};
-
-fn is_number(value: Value) -> bool {
-    match value {
-        Value::Constant(bits) => number_of(bits).is_some(),
-        Value::Int(_) | Value::Number(_) => true,
-        Value::Bool(_) | Value::Boxed(_) => false,
-    }
-}
+use crate::values::{Value, as_float};
 
 fn is_int(value: Value) -> bool {
     matches!(value, Value::Int(_)) || has_tag(value, &[tag::INT])
@@ -30,8 +22,29 @@ fn is_unique(value: Value) -> bool {
     matches!(value, Value::Bool(_)) || has_tag(value, &[tag::OBJECT, tag::BOOL, tag::NULL, tag::UNDEFINED, tag::SYMBOL])
 }
 
+fn constant(value: Value) -> Option<f64> {
+    if let Value::Constant(bits) = value {
+        number_of(bits)
+    } else {
+        None
+    }
+}
+
+/// The result for two constants, unless it is NaN.
+fn folded(operator: Arithmetic, a: Value, b: Value) -> Option<f64> {
+    let (a, b) = (constant(a)?, constant(b)?);
+    let result = match operator {
+        Arithmetic::Add => a + b,
+        Arithmetic::Subtract => a - b,
+        Arithmetic::Multiply => a * b,
+        Arithmetic::Divide => a / b,
+        Arithmetic::Remainder | Arithmetic::Power => return None,
+    };
+    (!result.is_nan()).then_some(result)
+}
+
 impl Translator<'_> {
-    fn float(&mut self, value: Value) -> Option<Expr> {
+    pub(super) fn float(&mut self, value: Value) -> Option<Expr> {
         self.values.float(&mut self.body, value)
     }
 
@@ -45,7 +58,7 @@ impl Translator<'_> {
         self.push(Value::Bool(truth));
     }
 
-    fn push_derived(&mut self, operands: &[Value], result: Expr) {
+    pub(super) fn push_derived(&mut self, operands: &[Value], result: Expr) {
         let result = self.values.derive(&mut self.body, operands, result);
         self.push(result);
     }
@@ -83,6 +96,10 @@ impl Translator<'_> {
 
     pub(super) fn arithmetic(&mut self, operator: Arithmetic) -> Option<()> {
         let (a, b) = self.pop_two();
+        if let Some(result) = folded(operator, a, b) {
+            self.push_constant(number(result));
+            return Some(());
+        }
         let (x, y) = (self.float(a)?, self.float(b)?);
         let result = match operator {
             Arithmetic::Add => x.with(Code::F64Add, y),
@@ -90,6 +107,7 @@ impl Translator<'_> {
             Arithmetic::Multiply => x.with(Code::F64Mul, y),
             Arithmetic::Divide => x.with(Code::F64Div, y),
             Arithmetic::Remainder => call(Helper::Remainder, [x, y]),
+            Arithmetic::Power if constant(b) == Some(2.0) => x.clone().with(Code::F64Mul, x),
             Arithmetic::Power => {
                 // NaN to the power of 0 is 1.
                 self.values.settle(&mut self.body);
@@ -174,7 +192,7 @@ impl Translator<'_> {
         let value = self.pop().value;
         let Value::Boxed(boxed) = value else {
             // `true++` would leave the old value a boolean.
-            let float = self.float(value).filter(|_| is_number(value))?;
+            let float = self.float(value).filter(|_| value.is_number())?;
             self.push_derived(&[value], float.with(Code::F64Add, f64::from(by)));
             return Some(());
         };
@@ -225,6 +243,15 @@ impl Translator<'_> {
         let (a, b) = self.pop_two();
         let truth = if is_whole && !(is_int(a) && is_int(b)) {
             self.compare_whole((a, b), codes.0)
+        } else if let Some(least) = self.values.lower_bounds.get(&a).copied() {
+            // Cranelift computes a number where it is first needed, so a distance that is plainly too large needs no root.
+            let (limit, exact) = (self.float(b)?, self.as_numbers(a, b, codes)?);
+            let truth = self
+                .body
+                .bind(I32, i32::from(matches!(order, Order::Greater | Order::AtLeast)));
+            self.body
+                .when(least.with(Code::F64Le, limit), |body| body.set(truth, exact));
+            truth.expr()
         } else {
             self.as_numbers(a, b, codes)?
         };
@@ -252,7 +279,7 @@ impl Translator<'_> {
             std::mem::swap(&mut known, &mut other);
         }
         let truth = match is_strict {
-            _ if is_number(known.value) && (is_number(other.value) || !is_strict) => {
+            _ if known.value.is_number() && (other.value.is_number() || !is_strict) => {
                 self.as_numbers(known.value, other.value, (Code::I32Eq, Code::F64Eq))?
             }
             true => self.strictly_equal(known, other)?,
@@ -263,7 +290,7 @@ impl Translator<'_> {
     }
 
     fn strictly_equal(&mut self, known: Operand, other: Operand) -> Option<Expr> {
-        if is_number(known.value) {
+        if known.value.is_number() {
             let (number, boxed) = (self.float(known.value)?, self.boxed(other.value));
             self.values.settle(&mut self.body);
             return Some(number.with(Code::F64Eq, as_float(boxed)));
@@ -335,72 +362,5 @@ impl Translator<'_> {
         let name = Value::Boxed(self.body.bind(I64, call(Helper::TypeOf, [boxed])));
         self.values.note_name(name);
         self.push_from(name, Origin::Text);
-    }
-
-    /// Computes a call of one of `Math`'s functions without a call. None, with nothing done, if it does not look like one.
-    pub(super) fn math(&mut self, kind: CallKind, count: u16) -> Option<()> {
-        let (description, count) = (self.script.description, usize::from(count));
-        let callee = self.peek(count);
-        let (name, original) = description.math.iter().find(|(name, original)| {
-            callee.value == Value::Constant(**original) || callee.origin == Origin::Math(description.names[*name])
-        })?;
-        let wanted = match name.as_str() {
-            "min" | "max" => count.max(2),
-            "atan2" | "pow" | "hypot" | "imul" => 2,
-            _ => 1,
-        };
-        let operands: Vec<Value> = (0..count).rev().map(|below| self.peek(below).value).collect();
-        let may_be_number =
-            |it: &Value| is_number(*it) || (matches!(it, Value::Boxed(_)) && !self.values.is_object(*it));
-        if kind == CallKind::Constructor || count != wanted || !operands.iter().all(may_be_number) {
-            return None;
-        }
-        if name == "imul"
-            && operands
-                .iter()
-                .any(|it| matches!(it, Value::Constant(bits) if int_of(*bits).is_none()))
-        {
-            return None;
-        }
-        self.pop_many(count + 1 + usize::from(kind == CallKind::Method));
-        if callee.value != Value::Constant(*original) {
-            let boxed = self.boxed(callee.value);
-            self.body.guard(boxed.with(Code::I64Ne, *original));
-        }
-        self.math_of(name, *original as u32, &operands)
-            .expect("the operands may be numbers");
-        Some(())
-    }
-
-    fn math_of(&mut self, name: &str, function: u32, operands: &[Value]) -> Option<()> {
-        if name == "imul" {
-            let a = self.values.int(&mut self.body, operands[0])?;
-            let product = a.with(Code::I32Mul, self.values.int(&mut self.body, operands[1])?);
-            let product = self.body.bind(I32, product);
-            self.push(Value::Int(product));
-            return Some(());
-        }
-        let floats: Option<Vec<Expr>> = operands.iter().map(|operand| self.float(*operand)).collect();
-        let mut floats = floats?.into_iter();
-        let first = floats.next()?;
-        let result = match name {
-            "abs" => first.then(Code::F64Abs),
-            "ceil" => first.then(Code::F64Ceil),
-            "floor" => first.then(Code::F64Floor),
-            "fround" => first.then(Code::F32DemoteF64).then(Code::F64PromoteF32),
-            "sqrt" => first.then(Code::F64Sqrt),
-            "trunc" => first.then(Code::F64Trunc),
-            "min" => floats.fold(first, |least, next| least.with(Code::F64Min, next)),
-            "max" => floats.fold(first, |most, next| most.with(Code::F64Max, next)),
-            _ => {
-                self.values.settle(&mut self.body);
-                call(
-                    Helper::Math,
-                    [function.expr(), first, floats.next().unwrap_or(0.0.expr())],
-                )
-            }
-        };
-        self.push_derived(operands, result);
-        Some(())
     }
 }

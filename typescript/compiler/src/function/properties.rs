@@ -76,13 +76,8 @@ impl Translator<'_> {
         self.body.guard(key.tag().zero().either(is_name).zero());
     }
 
-    pub(super) fn expects_getter(&mut self, name: Atom) -> bool {
-        let constant = if let Value::Constant(bits) = self.peek(0).value {
-            Some(bits)
-        } else {
-            None
-        };
-        self.script.expects_getter(constant, name)
+    pub(super) fn expects_getter(&self, name: Atom) -> bool {
+        self.script.expects_getter(self.constant(0), name)
     }
 
     pub(super) fn field(&mut self, name: Atom) -> Option<()> {
@@ -123,15 +118,7 @@ impl Translator<'_> {
             place.load64(0),
             call(Helper::Method, [boxed, name.expr(), cache.expr()]),
         );
-        let is_math = description.names.get("Math").map(|math| Origin::Global(*math)) == Some(receiver.origin);
-        self.push_from(
-            method,
-            if is_math {
-                Origin::Math(name)
-            } else {
-                Origin::Field(name)
-            },
-        );
+        self.push_from(method, Origin::Field(name));
     }
 
     pub(super) fn length(&mut self) {

@@ -90,6 +90,7 @@ impl Translator<'_> {
     pub(super) fn read(&mut self, variable: Variable, check: Check) {
         match self.held(variable, check) {
             Value::Constant(bits) => self.push_constant(bits),
+            value if let Some(origin) = self.script.guess_closure(self.unit, variable) => self.push_from(value, origin),
             value if let Some(kind) = self.kinds.get(&variable) => self.push_from(value, *kind),
             value => self.push_from(value, Origin::Variable(variable)),
         }
@@ -102,7 +103,7 @@ impl Translator<'_> {
     }
 
     /// Whether nothing can have given the variable a value yet.
-    fn is_fresh(&self, variable: Variable) -> bool {
+    pub(super) fn is_fresh(&self, variable: Variable) -> bool {
         let (Variable::Local(local), function) = (variable, self.unit.function) else {
             return false;
         };
