@@ -46,6 +46,8 @@ interface Waiting {
   resolve(answer: unknown): void;
   reject(error: unknown): void;
   read(answer: Answer): unknown;
+  /** Stops listening to the call's signal. */
+  done: (() => void) | undefined;
 }
 
 // The longest time that timers take.
@@ -71,6 +73,7 @@ export class Driver {
   /** Ends the request that precedes a socket. */
   #knocking: AbortController | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
+  #timerAt = 0;
   // What a handler asks for while effects are carried out waits for its turn: inputs leave in the order of their numbers.
   #inputs: Input[] = [];
   #isBusy = false;
@@ -87,12 +90,14 @@ export class Driver {
   }
 
   feed(input: Input): void {
-    this.#inputs.push(input);
-    if (this.#hasJumped()) this.#inputs.push({ type: "hint" });
+    let now = performance.now();
+    if (this.#isBusy) this.#inputs.push(input);
+    if (this.#hasJumped(now)) this.#inputs.push({ type: "hint" });
     if (this.#isBusy) return;
     this.#isBusy = true;
-    for (let next = this.#inputs.shift(); next; next = this.#inputs.shift()) {
-      for (const effect of this.session.step(performance.now(), next)) {
+    for (let next: Input | undefined = input; next; next = this.#inputs.shift()) {
+      if (next !== input) now = performance.now();
+      for (const effect of this.session.step(now, next)) {
         try {
           this.#perform(effect);
         } catch (error) {
@@ -103,22 +108,27 @@ export class Driver {
       this.#probe();
     }
     this.#isBusy = false;
-    clearTimeout(this.#timer);
     const wakeAt = this.session.nextWake();
-    if (wakeAt === Number.POSITIVE_INFINITY) return;
+    const isNever = wakeAt === Number.POSITIVE_INFINITY;
+    // Each frame and input of a match puts the wake off. One that comes too early does nothing, and costs less than so many timers.
+    const isFrequent = input.type === "heard" || input.type === "send" || input.type === "latest";
+    if (isFrequent && !isNever && now < this.#timerAt && this.#timerAt <= wakeAt) return;
+    clearTimeout(this.#timer);
+    this.#timerAt = wakeAt;
+    if (isNever) return;
     // A millisecond more, because timers may come a little early.
     this.#timer = setTimeout(() => this.feed({ type: "wake" }), Math.min(Math.max(0, wakeAt - performance.now()) + 1, TIMER_MAX));
   }
 
   /** Has the session check its connection and the server's time, if the device may have slept. */
   noticeSleep(): void {
-    if (this.#hasJumped()) this.feed({ type: "hint" });
+    if (this.#hasJumped(performance.now())) this.feed({ type: "hint" });
   }
 
   /** On most systems the monotonic clock stands still during a sleep, and the time of day does not. A clock that was set looks the same. */
-  #hasJumped(): boolean {
+  #hasJumped(now: number): boolean {
     const before = this.#skew;
-    this.#skew = Date.now() - performance.now();
+    this.#skew = Date.now() - now;
     return this.#skew > before + JUMP_MS;
   }
 
@@ -127,22 +137,14 @@ export class Driver {
     this.#lastCall += 1;
     const call = this.#lastCall;
     return new Promise<T>((resolve, reject) => {
-      const done = onAbort(signal, (why) => {
-        this.#calls.delete(call);
-        this.feed({ type: "cancel", call });
-        reject(why);
-      });
-      this.#calls.set(call, {
-        read,
-        resolve: (value) => {
-          done();
-          resolve(value as T);
-        },
-        reject: (error) => {
-          done();
-          reject(error);
-        },
-      });
+      const done =
+        signal &&
+        onAbort(signal, (why) => {
+          this.#calls.delete(call);
+          this.feed({ type: "cancel", call });
+          reject(why);
+        });
+      this.#calls.set(call, { read, resolve, reject, done });
       this.feed(input(call));
     });
   }
@@ -178,8 +180,7 @@ export class Driver {
       case "renew":
         return this.hooks.renew();
       case "answer": {
-        const waiting = this.#calls.get(effect.call);
-        this.#calls.delete(effect.call);
+        const waiting = this.#finish(effect.call);
         try {
           if (waiting) return waiting.resolve(waiting.read(effect));
         } catch (error) {
@@ -189,12 +190,8 @@ export class Driver {
         if (effect.seat) this.feed({ type: "leave", seat: effect.seat, call: 0 });
         return;
       }
-      case "refuse": {
-        const waiting = this.#calls.get(effect.call);
-        this.#calls.delete(effect.call);
-        waiting?.reject(errorOf(effect.refusal));
-        return;
-      }
+      case "refuse":
+        return this.#finish(effect.call)?.reject(errorOf(effect.refusal));
       case "link":
         if (effect.state === "online") this.#carry();
         return this.hooks.hear(effect);
@@ -202,6 +199,13 @@ export class Driver {
       case "push":
         return this.hooks.hear(effect);
     }
+  }
+
+  #finish(call: number): Waiting | undefined {
+    const waiting = this.#calls.get(call);
+    this.#calls.delete(call);
+    waiting?.done?.();
+    return waiting;
   }
 
   #say(message: Message): void {
@@ -288,12 +292,17 @@ export class Driver {
     const takeFrame = guarded((frame) => take(frame[0] === STATE_FRAME ? (frame as Uint8Array) : readFrame(frame)));
     const arrive = guarded((frame) => (socket === this.#socket && this.#carrier ? this.#carrier.fromSocket(frame) : takeFrame(frame)));
     if (socket === this.#socket) this.#take = takeFrame;
-    socket.onmessage = ({ data }: { data: string | ArrayBuffer }) => arrive(typeof data === "string" ? data : new Uint8Array(data));
+    socket.onmessage = ({ data }: { data: string | ArrayBuffer | Uint8Array }) => {
+      // A socket that gives a view may reuse its bytes. Nothing but a carrier keeps those of a frame of synced state.
+      const isReady = typeof data === "string" || (data instanceof Uint8Array && data[0] === STATE_FRAME && !this.#carrier);
+      arrive(isReady ? data : new Uint8Array(data));
+    };
   }
 
   /** Opens the probes that the session wants, and closes the others. */
   #probe(): void {
     const wanted = this.session.probes;
+    if (!wanted.length && !this.#probes.size) return;
     for (const [url, { socket }] of this.#probes) {
       if (wanted.includes(url)) continue;
       this.#probes.delete(url);

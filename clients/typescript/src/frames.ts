@@ -46,6 +46,8 @@ export function readPayload(codec: Codec, payload: unknown): unknown {
  * `TypeError` for what JSON cannot hold: a BigInt, a cycle, or bytes inside of a value.
  */
 export function copyPayload(value: unknown): unknown {
+  const flat = copyFlat(value);
+  if (flat) return flat;
   if (isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
   if (/ArrayBuffer/.test(kindOf(value))) return new Uint8Array(value as ArrayBuffer).slice();
   function refuseBytes(this: Record<string, unknown>, key: string, field: unknown): unknown {
@@ -57,6 +59,19 @@ export function copyPayload(value: unknown): unknown {
     return field;
   }
   return JSON.parse(JSON.stringify(value, refuseBytes) ?? "null");
+}
+
+/** Copies a plain object of numbers, texts and booleans, as most inputs are, with the result that JSON would give. */
+function copyFlat(value: unknown): object | undefined {
+  if (!value || Object.getPrototypeOf(value) !== Object.prototype || (value as Message).toJSON) return undefined;
+  const copy: Record<string, unknown> = {};
+  for (const name of Object.keys(value)) {
+    const field = (value as Message)[name];
+    if (name === "__proto__" || !(typeof field === "string" || typeof field === "boolean" || Number.isFinite(field))) return undefined;
+    // JSON has no negative zero.
+    copy[name] = field === 0 ? 0 : field;
+  }
+  return copy;
 }
 
 /** Returns a copy of a request that can be written in either encoding; throws as `copyPayload` does. */

@@ -10,6 +10,7 @@ import type { FrameReceiver, MakeReceiver, SeatInput } from "./port.js";
 import type { PlayerInfo, Pushes } from "./protocol.js";
 import type { Reason } from "./refusal.js";
 import type { Joined, MatchEvent, Over } from "./seat.js";
+import type { Input } from "./session.js";
 import { IGNORE } from "./signals.js";
 
 /** The types of a module's payloads. Pass your own to have them checked: `game.quick<{ input: Move; data: Event }>("duel")`. */
@@ -101,8 +102,14 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
 
   /** @internal Sends an input whose data is a copy already. */
   submit(input: SeatInput): Promise<void> {
+    const send = input as Input & { type: "send" };
+    send.type = "send";
     // No seat has the key 0, so the session refuses the input.
-    return this.#driver.ask((call) => Object.assign(input, { type: "send" as const, seat: this.isOver ? 0 : this.#key, call }), IGNORE);
+    send.seat = this.isOver ? 0 : this.#key;
+    return this.#driver.ask((call) => {
+      send.call = call;
+      return send;
+    }, IGNORE);
   }
 
   /** @internal */

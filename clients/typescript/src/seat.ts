@@ -125,7 +125,11 @@ export class Seat {
     if (this.#status === "over") return this.host.settle(call, reason("match.closed", "the match is over"));
     if (this.#inputs.length >= OPEN_MAX) return this.host.settle(call, reason("backlog_full", "too many inputs wait for the match"));
     this.#last += 1;
-    this.#inputs.push(Object.assign(input, { n: this.#last, call, wasSent: false }));
+    const own = input as Input;
+    own.n = this.#last;
+    own.call = call;
+    own.wasSent = false;
+    this.#inputs.push(own);
     this.#flush(input);
   }
 
@@ -252,7 +256,10 @@ export class Seat {
         return this.#acknowledge(push.n);
       case "match.frame":
         // A frame of synced state settles only compact inputs. The answer to a request may still say that its input has failed.
-        for (const input of this.#inputs.filter(({ n, compact }) => compact && n <= push.n)) this.#take(input);
+        for (let at = 0, input = this.#inputs[0]; input && input.n <= push.n; input = this.#inputs[at]) {
+          if (input.compact) this.#take(input);
+          else at += 1;
+        }
         return;
       case "match.resend":
         return this.#resend(push.n);
@@ -486,7 +493,8 @@ export class Seat {
 
   /** The input's number is used up. */
   #take(input: Input, refusal?: Reason): void {
-    this.#inputs.splice(this.#inputs.indexOf(input), 1);
+    if (input === this.#inputs[0]) this.#inputs.shift();
+    else this.#inputs.splice(this.#inputs.indexOf(input), 1);
     this.host.settle(input.call, refusal);
     this.#flush();
   }

@@ -144,9 +144,10 @@ export class Session implements SeatHost {
   }
 
   nextWake(): number {
-    const seats = Array.from(this.#seats.values()).map((seat) => seat.nextWake);
-    const calls = Array.from(this.#calls.values()).map((call) => call.dueAt);
-    return Math.min(this.#link.nextWake(seats.length > 0), this.#openAgainAt, this.#shortcut?.dueAt ?? NEVER, ...seats, ...calls);
+    let at = Math.min(this.#link.nextWake(this.#seats.size > 0), this.#openAgainAt, this.#shortcut?.dueAt ?? NEVER);
+    for (const seat of this.#seats.values()) at = Math.min(at, seat.nextWake);
+    for (const call of this.#calls) at = Math.min(at, call.dueAt);
+    return at;
   }
 
   /** The URLs to which sockets are wanted beside the session's, while that one is silent. It changes only in `step`. */
@@ -494,8 +495,10 @@ export class Session implements SeatHost {
    */
   #sendWaiting(): void {
     if (this.#link.phase !== "open") return;
-    const leaving = Array.from(this.#seats.values()).filter((seat) => seat.isLeaving);
-    for (const seat of leaving) {
+    const leaving: Seat[] = [];
+    for (const seat of this.#seats.values()) {
+      if (!seat.isLeaving) continue;
+      leaving.push(seat);
       if (!Array.from(this.#calls).some(({ message, dueAt }) => dueAt !== NEVER && mayJoin(message, seat))) seat.sendLeave();
     }
     for (const waiting of this.#calls) {
@@ -649,7 +652,7 @@ export class Session implements SeatHost {
     if (message.type.startsWith("match.")) {
       // An end whose commits are refused or unconfirmed.
       if (message.commits) this.report(message);
-      for (const seat of Array.from(this.#seats.values())) if (seat.match === message.match) seat.hear(message);
+      for (const seat of this.#seats.values()) if (seat.match === message.match) seat.hear(message);
       return;
     }
     this.report(message);

@@ -57,8 +57,13 @@ export class Reader {
 
   /** Reads a signed word of one of seven widths. */
   number(): number {
-    let ones = 0;
-    while (ones < 6 && this.bit()) ones++;
+    const bytes = this.#bytes;
+    const index = this.at >>> 3;
+    const pair = (bytes[index] as number) | (index + 1 < bytes.length ? (bytes[index + 1] as number) << 8 : 0);
+    // The width is given by up to six ones.
+    const zeros = ~(pair >> (this.at & 7)) | 64;
+    const ones = 31 - Math.clz32(zeros & -zeros);
+    this.#skip(Math.min(ones + 1, 6));
     if (!ones) return 0;
     const zigzag = this.bits(WIDTHS[ones] as number);
     return (zigzag >>> 1) ^ -(zigzag & 1);

@@ -1,12 +1,6 @@
 // The match time to show: two ticks and the observed jitter behind the frames. Pure. It never runs backwards or beyond the newest frame, and
 // follows a change of the network by running up to a tenth faster or slower.
 
-interface Arrival {
-  at: number;
-  /** The frame's match time less the time of its arrival: the higher, the faster it came. */
-  lead: number;
-}
-
 // The fastest frame of so long a time says how the two clocks differ. It is short because a take-over changes the difference at once.
 const LEAD_MS = 500;
 const JITTER_MS = 3000;
@@ -17,10 +11,16 @@ const COVERED = 0.95;
 const CATCH_UP_MS = 400;
 const SLEW_MAX = 0.1;
 
+/** The longest delays in descending order: those that are not covered, the one that is the jitter, and a place for what drops out. */
+const longest = new Float64Array(Math.ceil((1 - COVERED) * ARRIVALS_MAX) + 2);
+
 export class Clock {
-  #arrivals: Arrival[] = [];
-  /** The wanted offset of the time shown from the local time. */
-  #offset = 0;
+  /** When the last frames arrived, and each one's match time less that: the higher, the faster it came. */
+  readonly #arrivals: number[] = [];
+  readonly #leads: number[] = [];
+  /** The wanted offset of the time shown from the local time. The first reading after a frame finds it. */
+  #offset: number | undefined = 0;
+  #tickMs = 0;
   #newest = 0;
   #shown = Number.NEGATIVE_INFINITY;
   /** Whether the last reading was held at the newest frame, or there was none. */
@@ -30,17 +30,19 @@ export class Clock {
   /** A frame of this match time has arrived. */
   hear(now: number, time: number, tickMs: number): void {
     const arrivals = this.#arrivals;
-    arrivals.push({ at: now, lead: time - now });
-    while (arrivals.length > ARRIVALS_MAX || (arrivals[0] as Arrival).at < now - JITTER_MS) arrivals.shift();
-    let best = time - now;
-    for (const { at, lead } of arrivals) if (at >= now - LEAD_MS) best = Math.max(best, lead);
-    const delays = arrivals.map(({ lead }) => Math.max(0, best - lead)).filter((delay) => delay <= STALL_MS);
-    const jitter = delays.sort((one, other) => one - other)[Math.floor(COVERED * (delays.length - 1))] as number;
-    this.#offset = best - jitter - 2 * tickMs;
+    arrivals.push(now);
+    this.#leads.push(time - now);
+    while (arrivals.length > ARRIVALS_MAX || (arrivals[0] as number) < now - JITTER_MS) {
+      arrivals.shift();
+      this.#leads.shift();
+    }
+    this.#offset = undefined;
+    this.#tickMs = tickMs;
     this.#newest = time;
   }
 
   read(now: number): number {
+    this.#offset ??= this.#findOffset();
     const passed = Math.max(0, now - this.#readAt);
     const target = now + this.#offset;
     const error = target - (this.#shown + passed);
@@ -52,5 +54,25 @@ export class Clock {
     this.#isHeld = time > this.#newest;
     this.#shown = Math.max(this.#shown, Math.min(time, this.#newest));
     return this.#shown;
+  }
+
+  #findOffset(): number {
+    const arrivals = this.#arrivals;
+    const leads = this.#leads;
+    const since = (arrivals[arrivals.length - 1] as number) - LEAD_MS;
+    let best = Number.NEGATIVE_INFINITY;
+    for (let at = leads.length; at-- && (arrivals[at] as number) >= since; ) best = Math.max(best, leads[at] as number);
+    let count = 0;
+    longest.fill(0);
+    for (let index = 0; index < leads.length; index++) {
+      const delay = best - (leads[index] as number);
+      if (delay > STALL_MS) continue;
+      count += 1;
+      let at = longest.length - 1;
+      for (; at && (longest[at - 1] as number) < delay; at--) longest[at] = longest[at - 1] as number;
+      longest[at] = delay;
+    }
+    const jitter = longest[count - 1 - Math.floor(COVERED * (count - 1))] as number;
+    return best - jitter - 2 * this.#tickMs;
   }
 }

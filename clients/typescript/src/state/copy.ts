@@ -1,4 +1,4 @@
-// The decoder: a channel's tables as lists of rows, to which it applies frames. Pure. It allocates only for new rows and texts, and knows
+// The decoder: a channel's tables as lists of rows, to which it applies frames. Pure. It changes rows in place, and knows
 // nothing of the application's objects. After a frame that it refuses, the copy is of no use.
 
 import { DamagedFrame, type Reader } from "./bits.js";
@@ -15,7 +15,7 @@ export interface Row {
   readonly parent: Row | undefined;
   readonly key: Key;
   /** The columns, and after them the last movement of each smooth one. */
-  readonly words: Int32Array;
+  readonly words: number[];
   readonly blobs: unknown[];
   /** The number of the last frame in which the row had a `change`. */
   movedIn: number;
@@ -27,9 +27,9 @@ export interface Row {
 /** A table's rows, and what the last frame did to them. */
 export interface Rows {
   readonly all: Row[];
-  readonly removed: Row[];
-  readonly changed: Row[];
-  readonly added: Row[];
+  removed: Row[];
+  changed: Row[];
+  added: Row[];
   /** The bits of this table in all frames. */
   bits: number;
 }
@@ -71,7 +71,10 @@ export class Copy {
     for (const table of this.layout.tables) {
       const rows = this.tables[table.index] as Rows;
       const from = reader.at;
-      rows.removed.length = rows.changed.length = rows.added.length = 0;
+      // Setting a list's length costs more than a new list.
+      if (rows.removed.length) rows.removed = [];
+      if (rows.changed.length) rows.changed = [];
+      if (rows.added.length) rows.added = [];
       if (reader.bit()) {
         this.#remove(rows, reader);
         this.#change(table, rows, kind, reader);
@@ -120,9 +123,10 @@ export class Copy {
         words[index] = ((words[index] as number) + movement) & mask;
       }
       if (!reader.bit()) continue;
-      for (const { index, kind } of others) {
+      for (let place = 0; place < others.length; place++) {
         if (!reader.bit()) continue;
-        if (kind === "word") words[index] = (words[index] as number) + reader.number();
+        const { index, kind } = others[place] as Column;
+        if (kind === "word") words[index] = ((words[index] as number) + reader.number()) | 0;
         else row.blobs[index] = readBlob(kind, reader);
       }
     }
@@ -139,7 +143,7 @@ export class Copy {
       const parent = parents && rowAt(parents, table.parent?.parent ? reader.count() : 0);
       const key = table.key === "none" ? undefined : table.key === "text" ? textOf(reader.blob()) : reader.number();
       if (table.key === "index" && (key as number) >>> 0 >= ROWS_MAX) throw new DamagedFrame("a list is too long");
-      const words = new Int32Array(table.columns.length + table.smooth.length);
+      const words = new Array<number>(table.columns.length + table.smooth.length).fill(0);
       const row = { parent, key, words, blobs: [], movedIn: -1, entity: undefined, cachedFrom: undefined };
       readWhole(table.columns, row, reader);
       all.push(row);

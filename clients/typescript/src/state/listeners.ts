@@ -60,8 +60,12 @@ export class Listeners {
   /** Applies the changes, and returns a function that calls the handlers. */
   apply(changes: readonly Change[]): () => void {
     this.tree.repair(changes);
+    if (!this.#all.size) {
+      for (const change of changes) this.tree.apply(change);
+      return () => {};
+    }
     const listeners = Array.from(this.#all);
-    const befores = listeners.length ? this.#befores(changes, listeners) : new Map<Slot, unknown>();
+    const befores = this.#befores(changes, listeners);
     const names = listeners.filter(({ by }) => by === "item").map(({ name }) => name);
     const touched = names.length ? listChanges(this.tree, changes, names) : [];
     const comings: [is: "add" | "remove", slot: Slot][] = [];

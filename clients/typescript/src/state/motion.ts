@@ -3,29 +3,29 @@
 
 import { distance, type Field, moved } from "./schema.js";
 import type { Body, Leaf } from "./scope.js";
-import { assignStructs, readPath, type Struct, writePath } from "./values.js";
+import { assignStructs, readLeaf, type Struct, writePath } from "./values.js";
 
 const FADE_MS = 100;
 
 export class Motion {
   readonly drawn: Struct = {};
   /** For each leaf: the movement of a smooth field in the last step, and how far from the prediction it is still drawn. */
-  strides: number[] = [];
-  errors: number[] = [];
+  readonly strides: number[] = [];
+  readonly errors: number[] = [];
 
   constructor(public body: Body) {}
 
-  /** The row has made a step from these values of its leaves. */
+  /** The row has made a step from these values of its leaves. Without any it stands still. */
   step(before: readonly unknown[] | undefined): void {
-    const { part, row } = this.body;
-    this.strides = part.leaves.map(({ field, path }, at) => wayOf(field, before?.[at], readPath(row, path)) ?? 0);
+    const { part, values } = this.body;
+    for (let at = 0; at < values.length; at++) this.strides[at] = wayOf((part.leaves[at] as Leaf).field, before?.[at], values[at]) ?? 0;
   }
 
   /** A frame has changed the row, whose leaves had these values. */
   correct(before: readonly unknown[] | undefined): void {
-    const { part, row } = this.body;
-    for (const [at, { field, path }] of part.leaves.entries()) {
-      const error = wayOf(field, readPath(row, path), before?.[at]);
+    const { part, values } = this.body;
+    for (let at = 0; at < values.length; at++) {
+      const error = wayOf((part.leaves[at] as Leaf).field, values[at], before?.[at]);
       if (error === undefined) this.errors[at] = this.strides[at] = 0;
       else this.errors[at] = (this.errors[at] ?? 0) + error;
     }
@@ -48,7 +48,8 @@ export function fadeOf(since: number | undefined, now: number): number {
 
 /** Shrinks errors. One of a hundredth of the field's step is gone. */
 export function fadeOut(errors: number[], leaves: readonly Leaf[], fade: number): void {
-  for (const [at, { field }] of leaves.entries()) {
+  for (let at = 0; at < leaves.length; at++) {
+    const { field } = leaves[at] as Leaf;
     const error = (errors[at] ?? 0) * fade;
     errors[at] = Math.abs(error * field.scale) < 0.01 && field.type !== "float" ? 0 : error;
   }
@@ -56,9 +57,10 @@ export function fadeOut(errors: number[], leaves: readonly Leaf[], fade: number)
 
 /** Moves the smooth fields of a row by a multiple of these ways. Returns the row or its successor. */
 export function shift(row: Struct, leaves: readonly Leaf[], ways: readonly number[], times: number): Struct {
-  for (const [at, { field, path }] of leaves.entries()) {
+  for (let at = 0; at < leaves.length; at++) {
+    const { field, path } = leaves[at] as Leaf;
     const way = ways[at];
-    const value = way && readPath(row, path);
+    const value = way && readLeaf(row, path);
     if (way && typeof value === "number") row = writePath(row, path, moved(field, value, way * times));
   }
   return row;

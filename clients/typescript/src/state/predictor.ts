@@ -4,9 +4,9 @@
 import { bindMembers, keepWritable } from "../handles.js";
 import type { SeatInput } from "../port.js";
 import { fadeOf, Motion } from "./motion.js";
-import type { Scope } from "./scope.js";
+import { Bodies, type Leaf, type Scope } from "./scope.js";
 import type { Drawing } from "./screen.js";
-import { isSame, readPath, type Struct } from "./values.js";
+import { isSame, type Struct } from "./values.js";
 
 /** A predicted row, from `world.predict`. */
 export interface Prediction<Row, Input = unknown> {
@@ -39,13 +39,10 @@ export interface PredictorHost {
   stopped(): void;
 }
 
-/** The leaves of the predicted rows, by the rows' ids. */
-type Values = Map<string, unknown[]>;
-
 interface Pending {
   readonly input: SeatInput;
-  /** The leaves after this input. */
-  expected: Values;
+  /** The predicted rows after this input. */
+  expected: Bodies;
   isApplied: boolean;
 }
 
@@ -55,14 +52,49 @@ const AHEAD_MAX = 120;
 // A page that was busy for longer makes up for only so much.
 const BEHIND_MS = 250;
 
-export class Predictor<Row, Input> implements Prediction<Row, Input>, RowsPrediction<Row, Input> {
+/** A predictor as the application holds it. An engine reads the fields of an object with bound members slowly, so the two are apart. */
+class Handle<Row, Input> implements Prediction<Row, Input>, RowsPrediction<Row, Input> {
   predictions = 0;
   mispredictions = 0;
+  readonly #predictor: Predictor<Row, Input>;
+
+  constructor(predictor: Predictor<Row, Input>) {
+    bindMembers(this);
+    keepWritable(this);
+    this.#predictor = predictor;
+  }
+
+  /** As for a world, Vue's `reactive` makes no proxy of it. */
+  get [Symbol.toStringTag](): string {
+    return "Prediction";
+  }
+
+  get row(): Row | undefined {
+    return this.#predictor.row;
+  }
+
+  get state(): Row | undefined {
+    return this.row;
+  }
+
+  advance(now: number, readControls: (row: Row) => Input | undefined): void {
+    this.#predictor.advance(now, readControls);
+  }
+
+  stop(): void {
+    this.#predictor.stop();
+  }
+}
+
+export class Predictor<Row, Input> {
+  readonly handle: Handle<Row, Input> = new Handle(this);
   #row: Struct | undefined;
   #scope: Scope | undefined;
-  #motions = new Map<string, Motion>();
+  /** The predicted rows after the last step, and the motion of each. */
+  #followed = new Bodies();
+  #motions: Motion[] = [];
   /** The predicted rows as the last frame had them. */
-  #known: Values = new Map();
+  #known = new Bodies();
   #pending: Pending[] = [];
   readonly #stepMs: number;
   readonly #aheadMax: number;
@@ -77,23 +109,12 @@ export class Predictor<Row, Input> implements Prediction<Row, Input>, RowsPredic
     hz: number,
     private readonly tick?: (row: Row) => unknown,
   ) {
-    bindMembers(this);
-    keepWritable(this);
     this.#stepMs = 1000 / hz;
     this.#aheadMax = Math.min(Math.max(AHEAD_MS / this.#stepMs, 4), AHEAD_MAX);
   }
 
-  /** As for a world, Vue's `reactive` makes no proxy of it. */
-  get [Symbol.toStringTag](): string {
-    return "Prediction";
-  }
-
   get row(): Row | undefined {
     return this.#row as Row | undefined;
-  }
-
-  get state(): Row | undefined {
-    return this.row;
   }
 
   advance(now: number, readControls: (row: Row) => Input | undefined): void {
@@ -103,7 +124,7 @@ export class Predictor<Row, Input> implements Prediction<Row, Input>, RowsPredic
     this.#steppedAt = Math.max(this.#steppedAt ?? now - this.#stepMs, now - Math.max(BEHIND_MS, 2 * this.#stepMs));
     while (this.#steppedAt + this.#stepMs <= now) {
       this.#steppedAt += this.#stepMs;
-      for (const motion of this.#motions.values()) motion.strides = [];
+      for (const motion of this.#motions) motion.step(undefined);
       if (!this.#row || this.#pending.length >= this.#aheadMax) continue;
       const controls = readControls(this.#row as Row);
       if (controls !== undefined) this.#predict(controls);
@@ -120,7 +141,7 @@ export class Predictor<Row, Input> implements Prediction<Row, Input>, RowsPredic
   clear(): void {
     this.#row = undefined;
     this.#pending = [];
-    this.#motions.clear();
+    this.#motions = [];
   }
 
   /** The match may have gone back to a save, so no frame may ever count the inputs that it had acknowledged. */
@@ -144,9 +165,9 @@ export class Predictor<Row, Input> implements Prediction<Row, Input>, RowsPredic
     let shown: Pending | undefined;
     while ((this.#pending[0]?.input.n ?? n + 1) <= n) shown = this.#pending.shift();
     if (shown && before) this.#check(shown.expected, known);
-    for (const pending of this.#pending) pending.expected = this.#apply(pending.input.data);
-    const motions = this.#motions;
-    for (const [id, motion] of this.#follow()) motion.correct(motions.get(id) === motion ? before?.get(id) : undefined);
+    let bodies = this.#known;
+    for (const pending of this.#pending) bodies = pending.expected = this.#apply(pending.input.data);
+    this.#follow(bodies, (motion, id, isNew) => motion.correct(isNew ? undefined : before?.get(id)?.values));
   }
 
   /** Returns the rows to draw, if there is a prediction. */
@@ -155,7 +176,7 @@ export class Predictor<Row, Input> implements Prediction<Row, Input>, RowsPredic
     const fade = fadeOf(this.#drawnAt, now);
     const ahead = 1 - Math.max(0, Math.min((now - (this.#steppedAt ?? now)) / this.#stepMs, 1));
     this.#drawnAt = now;
-    const motions = Array.from(this.#motions.values());
+    const motions = this.#motions;
     for (const motion of motions) motion.draw(fade, ahead);
     return { parts: (this.#scope as Scope).parts, state: this.#row, motions };
   }
@@ -166,14 +187,19 @@ export class Predictor<Row, Input> implements Prediction<Row, Input>, RowsPredic
     this.#row = (this.#scope as Scope).thaw(this.#row);
     // The step may make any row a predicted one.
     const before = this.#read("all");
-    const expected = this.#apply(input.data, before);
+    let spawned: Bodies | undefined;
+    // The rows that the input spawns are drawn from where they are before the tick.
+    const expected = this.#apply(input.data, () => {
+      spawned = this.#read();
+    });
     // An input on which the step function throws is not replayed: it has no effect on the server either.
     this.#pending.push({ input, expected, isApplied: false });
-    for (const [id, motion] of this.#follow()) {
-      const [from, to] = [before.get(id), expected.get(id)];
-      for (const [at, leaf] of motion.body.part.leaves.entries()) leaf.isStepped ||= !!from && !isSame(from[at], to?.[at]);
+    this.#follow(expected, (motion, id) => {
+      const from = (before.get(id) ?? spawned?.get(id))?.values;
+      const { part, values } = motion.body;
+      for (let at = 0; from && at < values.length; at++) (part.leaves[at] as Leaf).isStepped ||= !isSame(from[at], values[at]);
       motion.step(from);
-    }
+    });
   }
 
   #settled(input: SeatInput | undefined, isApplied: boolean): void {
@@ -186,13 +212,13 @@ export class Predictor<Row, Input> implements Prediction<Row, Input>, RowsPredic
     }
   }
 
-  /** Makes a step. `starts` gets the rows that the input spawns as they are before the tick, so that they are drawn from there on. */
-  #apply(input: unknown, starts?: Values): Values {
-    const [row, scope] = [this.#row as Struct, this.#scope as Scope];
+  #apply(input: unknown, beforeTick?: () => void): Bodies {
+    const row = this.#row as Struct;
+    const scope = this.#scope as Scope;
     this.step(row as Row, input as Input);
     scope.round(row);
     if (this.tick) {
-      if (starts) for (const [id, values] of this.#read()) if (!starts.has(id)) starts.set(id, values);
+      beforeTick?.();
       this.tick(row as Row);
       scope.round(row);
     }
@@ -200,36 +226,29 @@ export class Predictor<Row, Input> implements Prediction<Row, Input>, RowsPredic
   }
 
   /** Compares the server's rows, which are not replayed on yet. A row that it had `before` may be removed, and one that it never had is wrong. */
-  #check(expected: Values, before: Values): void {
-    const bodies = (this.#scope as Scope).bodies(this.#row as Struct);
-    const isWrong = ([id, values]: [string, unknown[]]) =>
-      bodies.get(id)?.part.leaves.some(({ isStepped }, at) => isStepped && !isSame(values[at], this.#known.get(id)?.[at])) ??
-      !before.has(id);
-    this.predictions += 1;
-    if (Array.from(expected).some(isWrong)) this.mispredictions += 1;
+  #check(expected: Bodies, before: Bodies): void {
+    let isWrong = false;
+    for (const { id, values } of expected.all) {
+      const known = this.#known.get(id);
+      isWrong ||= known?.part.leaves.some(({ isStepped }, at) => isStepped && !isSame(values[at], known.values[at])) ?? !before.get(id);
+    }
+    this.handle.predictions += 1;
+    if (isWrong) this.handle.mispredictions += 1;
   }
 
-  /** Gives each predicted row its motion. A key that the server has given to another row gets a new one. */
-  #follow(): Map<string, Motion> {
-    const motions = new Map<string, Motion>();
-    for (const [id, body] of (this.#scope as Scope).bodies(this.#row as Struct)) {
-      const last = this.#motions.get(id);
+  /** Gives each predicted row its motion, and calls `move` with it. A key that the server has given to another row gets a new one. */
+  #follow(bodies: Bodies, move: (motion: Motion, id: string, isNew: boolean) => void): void {
+    this.#motions = bodies.all.map((body) => {
+      const last = this.#motions[this.#followed.placeOf(body.id)];
       const motion = last && (last.body.entity ?? body.entity) === body.entity ? last : new Motion(body);
       motion.body = body;
-      motions.set(id, motion);
-    }
-    this.#motions = motions;
-    return motions;
+      move(motion, body.id, motion !== last);
+      return motion;
+    });
+    this.#followed = bodies;
   }
 
-  #read(which?: "all"): Values {
-    const values: Values = new Map();
-    for (const [id, { part, row }] of (this.#scope as Scope).bodies(this.#row as Struct, which)) {
-      values.set(
-        id,
-        part.leaves.map(({ path }) => readPath(row, path)),
-      );
-    }
-    return values;
+  #read(which?: "all"): Bodies {
+    return (this.#scope as Scope).bodies(this.#row as Struct, which);
   }
 }

@@ -8,7 +8,7 @@ import type { FrameReceiver, SeatInput } from "../port.js";
 import type { Reason } from "../refusal.js";
 import { Reader, writeVarint } from "./bits.js";
 import { Copy, SCHEMA, textOf, VIEW } from "./copy.js";
-import { layOut } from "./schema.js";
+import { type Layout, layOut } from "./schema.js";
 
 const MARK = 0xc1;
 const PACE = 5;
@@ -22,6 +22,9 @@ const CONFIRM_BYTES = 64 * 1024;
 // request, whose size the session checks.
 const COMPACT_MAX = 990;
 const ENDS = /^match\.(left|ended|failed|lost|kicked|moved)$/;
+
+/** Channels of one schema share its layout, so that many sessions in a process find it in the processor's cache. */
+let lastSchema: { text: string; layout: Layout } | undefined;
 
 export interface Channel {
   readonly number: number;
@@ -99,7 +102,8 @@ export class Receiver implements FrameReceiver {
     const reader = new Reader(frame);
     reader.bits(8);
     const head = reader.varint();
-    const [number, kind] = [Math.floor(head / 8), head % 8];
+    const number = Math.floor(head / 8);
+    const kind = head % 8;
     if (kind === SCHEMA) return this.#open(number, frame.subarray(reader.at / 8));
     const channel = this.#channels.get(number);
     if (channel && kind === PACE) {
@@ -126,7 +130,9 @@ export class Receiver implements FrameReceiver {
     const match = textOf(body.subarray(0, MATCH_ID_LENGTH));
     this.#channels.delete(this.#find(match)?.number ?? number);
     this.#channels.delete(number);
-    const copy = new Copy(layOut(JSON.parse(textOf(body.subarray(MATCH_ID_LENGTH)))));
+    const text = textOf(body.subarray(MATCH_ID_LENGTH));
+    if (lastSchema?.text !== text) lastSchema = { text, layout: layOut(JSON.parse(text)) };
+    const copy = new Copy(lastSchema.layout);
     this.#channels.set(number, { number, match, copy, isStale: false, bytes: 0, confirmed: { frames: 0, bytes: 0 } });
   }
 }

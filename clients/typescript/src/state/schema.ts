@@ -155,7 +155,7 @@ function need(isTrue: unknown, what: string): void {
 }
 
 /** Returns a field's value in a row with these columns. */
-export function readField(field: Field, words: Int32Array, blobs: readonly unknown[]): unknown {
+export function readField(field: Field, words: readonly number[], blobs: readonly unknown[]): unknown {
   const { column } = field;
   if (field.isOptional && !words[column - 1]) return undefined;
   const word = words[column] as number;

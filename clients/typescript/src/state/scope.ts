@@ -6,7 +6,7 @@ import type { Entity } from "./mirror.js";
 import { defaultOf, type Field, type Path, roundField, type Table } from "./schema.js";
 import { isStructRow } from "./tree.js";
 import type { Key } from "./types.js";
-import { assignStructs, isStruct, readPath, type Struct, snapshot, thaw, writePath } from "./values.js";
+import { assignStructs, isStruct, readLeaf, readPath, type Struct, snapshot, thaw, writePath } from "./values.js";
 
 /** A field of a row, or of a struct in it. */
 export interface Leaf {
@@ -27,11 +27,33 @@ export interface Part {
 
 /** A predicted row. */
 export interface Body {
+  /** It outlasts the schema. */
+  readonly id: string;
   readonly part: Part;
   readonly key: Key;
   readonly row: Struct;
   /** The server's row. A spawned row has none until a frame shows it. */
   readonly entity: Entity | undefined;
+  /** The values that the leaves had when the row was listed. */
+  readonly values: readonly unknown[];
+}
+
+/** The predicted rows at one moment. Most are never looked up, or are alone, so their index is made on demand. */
+export class Bodies {
+  #places: Map<string, number> | undefined;
+
+  constructor(readonly all: readonly Body[] = []) {}
+
+  /** Returns the place of a row in `all`, or the one after the last. */
+  placeOf(id: string): number {
+    if (this.all[0]?.id === id) return 0;
+    this.#places ??= new Map(this.all.map((body, place) => [body.id, place]));
+    return this.#places.get(id) ?? this.all.length;
+  }
+
+  get(id: string): Body | undefined {
+    return this.all[this.placeOf(id)];
+  }
 }
 
 export interface Scope {
@@ -41,8 +63,8 @@ export interface Scope {
   /** Returns a copy in which nothing is frozen: the same one, unless the application has frozen it. */
   thaw(copy: Struct): Struct;
   round(value: Struct): void;
-  /** Returns the predicted rows in a value, by an id that outlasts the schema; or `all` rows of their tables. */
-  bodies(value: Struct, which?: "all"): Map<string, Body>;
+  /** Returns the predicted rows in a value, or `all` rows of their tables. */
+  bodies(value: Struct, which?: "all"): Bodies;
 }
 
 /** Returns the scope of `predict`, whose value is the row. */
@@ -50,10 +72,10 @@ export function rowScope(table: Table): Scope {
   const part = { name: table.name, table, leaves: leavesOf(table, []), owns: () => true };
   return {
     parts: [part],
-    copy: (truth, last) => assignStructs(thaw(last ?? {}), snapshot(truth)),
+    copy: (truth, last) => assignStructs(thaw(last ?? {}), truth, snapshot),
     thaw,
     round: (row) => roundRow(table, row),
-    bodies: (row) => new Map([["", { part, key: undefined, row, entity: undefined }]]),
+    bodies: (row) => new Bodies([bodyOf("", part, undefined, row)]),
   };
 }
 
@@ -68,16 +90,23 @@ export function stateScope(root: Entity, names: readonly string[], seat: number)
       for (const part of parts) roundPart(part, state);
     },
     bodies(state, which) {
-      const bodies = new Map<string, Body>();
+      const bodies: Body[] = [];
       for (const part of parts) {
         for (const [key, row] of rowsOf(part, state)) {
           if (!which && !part.owns(row, key)) continue;
-          bodies.set(`${part.name}/${key}`, { part, key, row, entity: root.children?.get(part.table.id)?.get(key) });
+          bodies.push(bodyOf(`${part.name}/${key}`, part, key, row, root.children?.get(part.table.id)?.get(key)));
         }
       }
-      return bodies;
+      return new Bodies(bodies);
     },
   };
+}
+
+function bodyOf(id: string, part: Part, key: Key, row: Struct, entity?: Entity): Body {
+  const { leaves } = part;
+  const values = new Array(leaves.length);
+  for (let at = 0; at < leaves.length; at++) values[at] = readLeaf(row, (leaves[at] as Leaf).path);
+  return { id, part, key, row, entity, values };
 }
 
 /** Returns what a name of `predictRows` means, if the schema has it. */
@@ -132,10 +161,11 @@ function roundPart(part: Part, state: Struct): void {
     needKey(table, key);
     // A row that the step function has made may be of a class, and may lack fields. The server's will be a plain and whole one.
     let row = given;
-    for (const field of table.fields) if (readPath(row, field.path) === undefined) row = filled(row, field.path, field) as Struct;
+    const read = isStruct(row) ? readLeaf : readPath;
+    for (const field of table.fields) if (read(row, field.path) === undefined) row = filled(row, field.path, field) as Struct;
     row = roundRow(table, row) as Struct;
     if (table.key === "none") writePath(state, table.path, row);
-    else rows.set(key, row);
+    else if (row !== given) rows.set(key, row);
   }
 }
 
@@ -165,14 +195,18 @@ function leafOf(field: Field, prefix: Path): Leaf {
 }
 
 /** Rounds a row with all that is in it, in place if it is an object. */
-function roundRow({ fields, children }: Table, row: unknown): unknown {
-  const round = (path: Path, how: (value: unknown) => unknown) => {
-    if (!path.length) row = how(row);
-    else if (isStruct(row)) row = writePath(row, path, how(readPath(row, path)));
-  };
-  for (const field of fields) round(field.path, (value) => roundField(field, value));
-  for (const child of children) round(child.path, (rows) => roundRows(child, rows));
-  return row;
+function roundRow(table: Table, row: unknown): unknown {
+  const { fields, children } = table;
+  if (!isStructRow(table)) return fields[0] ? roundField(fields[0], row) : roundRows(children[0] as Table, row);
+  if (!isStruct(row)) return row;
+  let struct = row;
+  for (const field of fields) {
+    const value = readLeaf(struct, field.path);
+    const rounded = roundField(field, value);
+    if (value === undefined || !Object.is(rounded, value)) struct = writePath(struct, field.path, rounded);
+  }
+  for (const child of children) struct = writePath(struct, child.path, roundRows(child, readLeaf(struct, child.path)));
+  return struct;
 }
 
 function roundRows(table: Table, rows: unknown): unknown {

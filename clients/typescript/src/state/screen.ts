@@ -37,7 +37,7 @@ export class Screen {
   /** The objects that are shown for rows of the past. */
   readonly #objects = new Map<Entity, Struct>();
   /** The rows of the past whose place a prediction has filled or emptied in this drawing. */
-  readonly #covered = new Set<Entity>();
+  #covered = new Set<Entity>();
   /** By the prediction and the name of the part. */
   readonly #stands = new Map<object, Map<string, Stands>>();
   #drawnAt: number | undefined;
@@ -49,7 +49,7 @@ export class Screen {
   begin(now: number, going: readonly object[]): void {
     this.#fade = fadeOf(this.#drawnAt, now);
     this.#drawnAt = now;
-    this.#covered.clear();
+    this.#covered = new Set();
     for (const prediction of this.#stands.keys()) if (!going.includes(prediction)) this.cover(prediction, undefined);
   }
 
@@ -104,9 +104,11 @@ export class Screen {
 
   #coverTable(stands: Stands, motions: readonly Motion[], predicted: ReadonlyMap<Key, Struct>): void {
     const { part, rows } = stands;
-    const pasts = this.#pastsOf(part.table);
+    const pasts = this.tree.entitiesOf(part.table);
     const ahead = new Map(motions.map((motion) => [motion.body.key, motion]));
-    for (const key of new Set([pasts, ahead, rows].flatMap((map) => Array.from(map.keys())))) {
+    const keys = new Set(pasts.keys());
+    for (const map of [ahead, rows]) for (const key of map.keys()) keys.add(key);
+    for (const key of keys) {
       const [past, motion, last] = [pasts.get(key), ahead.get(key), rows.get(key)];
       const slot = past && this.tree.slotOf(past);
       const isLast = !!last && (last.entity ?? past) === past;
@@ -181,12 +183,6 @@ export class Screen {
       if (above) this.tree.apply({ is: "add", entity: other, table, values, since: 0 });
     }
     return object;
-  }
-
-  #pastsOf({ id }: Table): Map<Key, Entity> {
-    const pasts = new Map<Key, Entity>();
-    for (const [entity, { table, key }] of this.tree.slots) if (table.id === id) pasts.set(key, entity);
-    return pasts;
   }
 
   /** Sets or removes a row of a top-level table. After an upgrade the past may lack the table for a moment. */

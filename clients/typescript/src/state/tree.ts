@@ -50,6 +50,7 @@ export function blanksOf(schema: Schema<unknown> | undefined, server: () => Layo
 export class Tree {
   readonly slots = new Map<Entity, Slot>();
   #root: Slot | undefined;
+  readonly #tables = new Map<string, Map<Key, Entity>>();
 
   constructor(
     private readonly blanks: Blanks,
@@ -64,6 +65,16 @@ export class Tree {
   slotOf(entity: Entity): Slot | undefined {
     const cached = (this.of === "live" ? entity.live : entity.past) as Slot | undefined;
     return cached?.tree === this ? cached : this.slots.get(entity);
+  }
+
+  /** Returns the entities of a top-level table by their keys. From the first call on, the tree keeps them current. */
+  entitiesOf({ id }: Table): ReadonlyMap<Key, Entity> {
+    let entities = this.#tables.get(id);
+    if (entities) return entities;
+    entities = new Map();
+    for (const [entity, { table, key }] of this.slots) if (table.id === id) entities.set(key, entity);
+    this.#tables.set(id, entities);
+    return entities;
   }
 
   /** Puts all rows back if the application has moved or removed one that these changes rely on, as by sorting a list. Call it before them. */
@@ -88,6 +99,7 @@ export class Tree {
       return slot;
     }
     this.slots.delete(entity);
+    this.#tables.get(table.id)?.delete(entity.key);
     entity[this.of] = undefined;
     // A row that is removed keeps its children, for the handlers.
     if (is === "remove") hide(slot);
@@ -138,6 +150,7 @@ export class Tree {
     if (entity.parent && !parent) return undefined;
     const slot: Slot = { tree: this, parent, key: entity.key, table, values, value: undefined, isCovered: false };
     this.slots.set(entity, slot);
+    this.#tables.get(table.id)?.set(entity.key, entity);
     entity[this.of] = slot;
     if (isStructRow(table)) mount(slot, parent ? this.blanks(table) : fill(this.root, this.blanks(table)));
     if (!parent) this.#root = slot;

@@ -25,6 +25,16 @@ export function readPath(value: unknown, path: Path): unknown {
   return value;
 }
 
+/** Like `readPath`, for a row that is known to be a struct. What a struct inherits is no plain value, so most fields need no check. */
+export function readLeaf(row: Struct, path: Path): unknown {
+  const value = row[path[0] as string];
+  return path.length === 1 && isPlain(value) ? value : readPath(row, path);
+}
+
+function isPlain(value: unknown): boolean {
+  return typeof value !== "object" && typeof value !== "function";
+}
+
 /** Sets the value at a path that is not empty, and makes the structs on the way. */
 export function writePath(row: unknown, path: Path, value: unknown, at = 0): Struct {
   const struct = row as Struct;
@@ -53,14 +63,23 @@ export function copyStructs(from: Struct): Struct {
   return copy;
 }
 
-/** Makes `into` equal to `from` in place, with structs of its own. Both share their maps, lists and bytes afterwards. */
-export function assignStructs(into: Struct, from: Struct): Struct {
-  for (const name in into) if (!has(from, name)) into = drop(into, name);
+/** Makes `into` equal to `from` in place, with structs of its own. Both share their maps, lists and bytes, unless there is a `copy`. */
+export function assignStructs(into: Struct, from: Struct, copy?: (value: unknown) => unknown): Struct {
+  return assignFields(into, from, (own, value) =>
+    isStruct(value) ? assignStructs(isStruct(own) ? own : {}, value, copy) : copy ? copy(value) : value,
+  );
+}
+
+/** Gives `into` exactly the fields of `from`. `assign` returns what a field gets for a value that is an object. */
+function assignFields(into: Struct, from: Struct, assign: (own: unknown, value: unknown) => unknown): Struct {
+  let surplus = 0;
   for (const name in from) {
     const value = from[name];
-    const own = has(into, name) && into[name];
-    into = put(into, name, isStruct(value) ? assignStructs(isStruct(own) ? own : {}, value) : value);
+    into = put(into, name, typeof value === "object" ? assign(has(into, name) ? into[name] : undefined, value) : value);
+    surplus -= 1;
   }
+  for (const _ in into) surplus += 1;
+  if (surplus) for (const name in into) if (!has(from, name)) into = drop(into, name);
   return into;
 }
 
@@ -83,11 +102,7 @@ export function assignAll<T>(into: T, from: unknown): T {
     for (let at = 0; at < from.length; at++) list = put(list, at, assignAll(list[at], from[at]));
     return list as T;
   }
-  if (!isStruct(from)) return from as T;
-  let struct: Struct = isStruct(into) ? into : {};
-  for (const name in struct) if (!has(from, name)) struct = drop(struct, name);
-  for (const name in from) struct = put(struct, name, assignAll(has(struct, name) ? struct[name] : undefined, from[name]));
-  return struct as T;
+  return (isStruct(from) ? assignFields(isStruct(into) ? into : {}, from, assignAll) : from) as T;
 }
 
 /** Replaces all that is frozen in a value, so that a step function can write to it. The fields that `isUnread` names are left alone. */
@@ -97,7 +112,10 @@ export function thaw<T>(value: T, isUnread?: (struct: Struct, name: string) => b
   let own: object = isOpen ? value : successorOf(value);
   if (own instanceof Map) for (const [key, row] of own) own.set(key, thaw(row));
   else if (Array.isArray(own)) for (let at = 0; at < own.length; at++) own[at] = thaw(own[at]);
-  else for (const name in own) if (!isUnread?.(own as Struct, name)) own = put(own, name, thaw((own as Struct)[name]));
+  else {
+    const struct = own as Struct;
+    for (const name in struct) if (!isUnread?.(struct, name) && !isPlain(struct[name])) own = put(own, name, thaw(struct[name]));
+  }
   return own as T;
 }
 
@@ -109,8 +127,14 @@ export function isSame(one: unknown, other: unknown): boolean {
     return one.length === other.length && one.every((byte, index) => byte === other[index]);
   }
   if (!isStruct(one) || !isStruct(other)) return identityOf(one) === identityOf(other);
-  const names = Object.keys(one);
-  return names.length === Object.keys(other).length && names.every((name) => has(other, name) && isSame(one[name], other[name]));
+  let surplus = 0;
+  for (const name in one) {
+    const value = one[name];
+    if (!isSame(value, other[name]) || ((value === undefined || !isPlain(value)) && !has(other, name))) return false;
+    surplus -= 1;
+  }
+  for (const _ in other) surplus += 1;
+  return !surplus;
 }
 
 /** Returns a deep copy that shares with `before`, an earlier copy, every part that has not changed: `before` itself if none has. */

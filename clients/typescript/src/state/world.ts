@@ -83,7 +83,7 @@ export class World<V, Input = unknown> {
     this.#tree = new Tree(this.#blanks, "live");
     this.#listeners = new Listeners(this.#tree);
     // The receiver would take an error for a damaged frame, and drop the connection.
-    const watcher = (id: string) => id === match.id && guarded(() => this.#read());
+    const watcher = (id: string) => id === match.id && guarded(() => this.#read(id));
     receiver.watchers.add(watcher);
     this.#ends = [
       () => receiver.watchers.delete(watcher),
@@ -219,7 +219,8 @@ export class World<V, Input = unknown> {
     if (this.#shownListeners.isTelling) return tree.root as V;
     this.#screen ??= new Screen(tree);
     this.shownTime = Math.max(0, this.#clock.read(now));
-    const going = Array.from(this.#predicted).filter(({ predictor }) => predictor.row);
+    const going: Predicted[] = [];
+    for (const predicted of this.#predicted) if (predicted.predictor.row) going.push(predicted);
     this.#screen.begin(now, going);
     this.#past.show(this.shownTime, this.#tickMs);
     for (const predicted of this.#predicted) predicted.draw(this.#screen, now);
@@ -302,7 +303,8 @@ export class World<V, Input = unknown> {
   }
 
   get #tickMs(): number {
-    return this.#match.tickHz > 0 ? 1000 / this.#match.tickHz : TICK_MS;
+    const { tickHz } = this.#match;
+    return tickHz > 0 ? 1000 / tickHz : TICK_MS;
   }
 
   #checkHandlers(name: string, handlers: unknown): void {
@@ -317,15 +319,16 @@ export class World<V, Input = unknown> {
     truth: (root: Entity) => { row: Struct; scope: Scope } | undefined,
     { step, tick, hz }: { step: (row: Row, input: I) => unknown; tick?: ((row: Row) => unknown) | undefined; hz: number },
     draw: (screen: Screen, predicted: Predicted, drawing: Drawing | undefined) => void,
-  ): Predictor<Row, I> {
+  ): Prediction<Row, I> & RowsPrediction<Row, I> {
     if (!(hz > 0 && hz <= HZ_MAX)) throw new RangeError(`hz is above 0 and at most ${HZ_MAX}, not ${hz}`);
+    const [match, receiver, mirror] = [this.#match, this.#receiver, this.#mirror];
     const host: PredictorHost = {
       truth: () => {
-        const found = this.#channel?.match === this.#match.id && truth(this.#mirror.root as Entity);
-        return found ? { ...found, n: this.#n } : undefined;
+        const found = this.#channel?.match === match.id && truth(mirror.root as Entity);
+        return found ? { row: found.row, scope: found.scope, n: this.#n } : undefined;
       },
       send: (input, settled) => this.#send(input, settled),
-      pace: () => this.#receiver.paceOf(this.#match.id),
+      pace: () => receiver.paceOf(match.id),
       stopped: () => this.#predicted.delete(predicted),
     };
     const predictor = new Predictor(host, step, hz, tick);
@@ -335,7 +338,7 @@ export class World<V, Input = unknown> {
     };
     this.#predicted.add(predicted);
     predictor.reconcile();
-    return predictor;
+    return predictor.handle;
   }
 
   /** Returns whether a key stands for the player's seat, whatever number that will have. */
@@ -362,21 +365,22 @@ export class World<V, Input = unknown> {
   }
 
   /** Takes what is new in the match's copy. */
-  #read(): void {
-    const channel = this.#receiver.channelOf(this.#match.id);
+  #read(id = this.#match.id): void {
+    const channel = this.#receiver.channelOf(id);
     if (!channel || this.#match.isOver || !this.#mirror.isBehind(channel.copy)) return;
     const { time, n } = channel.copy;
+    const tickMs = this.#tickMs;
     const isAnother = !!this.#channel && channel.match !== this.#channel.match;
     const changes = this.#mirror.read(channel.copy, isAnother ? "another" : "same");
     const callHandlers = this.#listeners.apply(changes);
-    this.#past?.add(time, changes, this.#tickMs);
+    this.#past?.add(time, changes, tickMs);
     // Another match has another clock, and so has one that went back to a save.
     if (isAnother || time < this.time) {
       this.#past?.reach(Number.POSITIVE_INFINITY);
       this.#clock = new Clock();
       this.shownTime = undefined;
     }
-    this.#clock.hear(performance.now(), time, this.#tickMs);
+    this.#clock.hear(performance.now(), time, tickMs);
     this.#channel = channel;
     this.time = time;
     this.#n = n;
@@ -388,6 +392,7 @@ export class World<V, Input = unknown> {
     if (!changes.length) return;
     this.version += 1;
     callHandlers();
+    if (!this.#subscribers.size) return;
     for (const subscriber of Array.from(this.#subscribers)) if (this.#subscribers.has(subscriber)) guarded(subscriber);
   }
 
