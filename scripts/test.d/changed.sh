@@ -54,6 +54,7 @@ select_changed() {
             clients/transcripts/*) steps+=(client csharp) changed+=(rookery-client) ;;
             scripts/checks/csharp | scripts/tools/unity-metas) steps+=(shell csharp) ;;
             examples/* | tests/guests/* | wasm-sdk/*) steps+=(guests rebuilt) changed+=(rookery-sdk rookery-runtime) ;;
+            typescript/load/*) steps+=(client) ;;&
             typescript/load/* | typescript/templates/* | typescript/view/* | typescript/vite/*) steps+=(scripts types) changed+=(rookery-tools) ;;
             typescript/compiler/*) changed+=(rookery-compiler) ;;
             typescript/*) steps+=(scripts) changed+=(rookery-script) ;;

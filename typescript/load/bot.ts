@@ -26,7 +26,7 @@ export class Bot implements Owner {
   readonly #number = ++made;
   readonly #account = new Account(this);
   readonly #game: Rookery;
-  readonly #inputs: Inputs;
+  readonly #inputs = new Inputs(this, () => this.seats.matches);
   #play: (game: Rookery) => unknown = () => {};
   /** The timers that the top level of the author's files has set. */
   #lasting = new Set<NodeJS.Timeout>();
@@ -36,19 +36,14 @@ export class Bot implements Owner {
   #hasEnded = false;
 
   constructor(server: string) {
-    const owner = this;
-    const WebSocket = class extends Socket {
-      constructor(url: string, protocol: string) {
-        super(url, protocol, owner, owner.#inputs);
-      }
-    };
+    // A subclass for each bot would give each socket a shape of its own, and slow down all code that uses them.
+    const WebSocket = Socket.bind(undefined, this, this.#inputs);
     this.#game = new Rookery(server, { WebSocket, fetch: this.#account.fetch });
     this.#game.on("error", (error) => sort(error, "elsewhere"));
     this.#game.on("link", (_, why) => why && sort(why, "elsewhere"));
     this.#game.on("link", () => this.#inputs.endLatest());
     timeRequests(this.#game, this);
     this.seats = new Seats(this.#game, this, (match) => this.#watch(match));
-    this.#inputs = new Inputs(this, this.seats.matches);
   }
 
   /** Whether the bot has its session and has got its first seat, or has asked for none. */

@@ -11,11 +11,11 @@ const ANSWER = /^\{"type":"(match\.applied|error)","id":(\d+)/;
 
 export class Inputs implements Tap {
   readonly #owner: Owner;
-  readonly #matches: ReadonlySet<Match>;
+  readonly #matches: () => ReadonlySet<Match>;
   /** The inputs of `match.latest` that have no answer yet, by the ids of their frames. */
   readonly #latest = new Map<string, TimedRequest>();
 
-  constructor(owner: Owner, matches: ReadonlySet<Match>) {
+  constructor(owner: Owner, matches: () => ReadonlySet<Match>) {
     this.#owner = owner;
     this.#matches = matches;
   }
@@ -24,7 +24,9 @@ export class Inputs implements Tap {
     for (const name of ["left", "over", "moved"] as const) match.on(name, () => this.endLatest());
     const { submit } = match;
     match.submit = (input) => {
-      const [request, { id }, applied] = [this.#begin(match), match, submit(input)];
+      const request = this.#begin(match);
+      const { id } = match;
+      const applied = submit(input);
       // Inputs are lost in the ordinary course of a game when their player leaves or is transferred.
       const isLeftBehind = ({ code }: RookeryError) => code === "connection_lost" && (match.isOver || match.id !== id);
       applied.then(
@@ -37,7 +39,7 @@ export class Inputs implements Tap {
 
   sent(frame: string): void {
     const found = LATEST.exec(frame);
-    const match = found && [...this.#matches].find(({ id }) => id === found[1]);
+    const match = found && [...this.#matches()].find(({ id }) => id === found[1]);
     if (match) this.#latest.set(found[2], this.#begin(match));
   }
 

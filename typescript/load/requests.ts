@@ -49,7 +49,8 @@ export class TimedRequest {
   end(error?: unknown): void {
     open.delete(this);
     if ((awaited && !awaited.delete(this)) || this.#owner.isStopped) return;
-    const [counts, ms] = [countsOf(this.kind), this.ageMs];
+    const counts = countsOf(this.kind);
+    const ms = this.ageMs;
     counts.count += 1;
     if (ms > SLOW_MS) counts.slow += 1;
     if (error !== undefined && countAnswer(error) === "failure") counts.failed += 1;

@@ -2,6 +2,7 @@
 // buffer, and a frame passes no stream and no EventTarget.
 
 import { randomBytes } from "node:crypto";
+import { writeSync } from "node:fs";
 import net from "node:net";
 import tls from "node:tls";
 import { enter, type Owner } from "./owners.ts";
@@ -10,6 +11,7 @@ import { countShortage, tally } from "./tally.ts";
 const [TEXT, BINARY, CLOSE, PING, PONG] = [1, 2, 8, 9, 10];
 const LAST = 0x80;
 const SCRATCH = Buffer.allocUnsafe(64 << 10);
+const OUTGOING = Buffer.allocUnsafe(4 << 10);
 
 /** Sees the text frames of a socket. */
 export interface Tap {
@@ -33,7 +35,7 @@ export class Socket {
   /** The frames of a message that is not complete yet. */
   #message: { kind: number; parts: Buffer[] } | undefined;
 
-  constructor(url: string, protocol: string, owner: Owner, tap: Tap) {
+  constructor(owner: Owner, tap: Tap, url: string, protocol: string) {
     const { protocol: scheme, hostname, port, host, pathname } = new URL(url);
     const [name, isTls] = [hostname.replace(/^\[|\]$/g, ""), scheme === "wss:"];
     const onread = { buffer: SCRATCH, callback: (length: number) => this.#read(length) };
@@ -67,15 +69,30 @@ export class Socket {
     if (this.#phase !== "open") return;
     const { length } = payload;
     const maskAt = length < 126 ? 2 : length < 65_536 ? 4 : 10;
-    const frame = Buffer.allocUnsafe(maskAt + 4 + length);
+    const size = maskAt + 4 + length;
+    const frame = size <= OUTGOING.length ? OUTGOING : Buffer.allocUnsafe(size);
     frame[0] = LAST | kind;
     frame[1] = 0x80 | (maskAt === 2 ? length : maskAt === 4 ? 126 : 127);
     if (maskAt === 4) frame.writeUInt16BE(length, 2);
     if (maskAt === 10) frame.writeBigUInt64BE(BigInt(length), 2);
     frame.writeInt32BE((Math.random() * 2 ** 32) | 0, maskAt);
     for (let at = 0; at < length; at++) frame[maskAt + 4 + at] = payload[at] ^ frame[maskAt + (at & 3)];
-    tally.bytes_out += frame.length;
-    this.#socket.write(frame);
+    tally.bytes_out += size;
+    const written = this.#writeAtOnce(frame, size);
+    if (written < size) this.#socket.write(Buffer.from(frame.subarray(written, size)));
+  }
+
+  /** Writes past the stream if nothing waits in it, and returns how many bytes the system took. On Windows a socket has no descriptor. */
+  #writeAtOnce(frame: Buffer, size: number): number {
+    const socket: net.Socket & { encrypted?: boolean; _handle?: { fd?: number } } = this.#socket;
+    const descriptor = socket._handle?.fd ?? -1;
+    if (descriptor < 0 || socket.encrypted || socket.writableLength > 0) return 0;
+    try {
+      return writeSync(descriptor, frame, 0, size);
+    } catch {
+      // The stream waits for room, or finds the connection broken.
+      return 0;
+    }
   }
 
   #read(length: number): boolean {

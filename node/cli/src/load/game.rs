@@ -15,8 +15,9 @@ use rookery_protocol::error::ErrorCode;
 use rookery_tools::operator::{self, OpsClient, OpsError};
 use rookery_tools::script::bots::BotScript;
 
-/// Fewer bots are not worth another process of Node.js, which takes some 100 MiB.
-const BOTS_A_PROCESS_MIN: u32 = 50;
+/// Fewer bots are not worth another process of Node.js, which takes some 100 MiB. It is low because some dozen bots that
+/// think hard fill a processor.
+const BOTS_A_PROCESS_MIN: u32 = 8;
 
 /// Play a published module with your bots, and find how many players the nodes carry and what runs out first.
 ///

@@ -100,6 +100,8 @@ pub(super) struct DatabaseFigures {
 pub(super) struct GeneratorFigures {
     pub(super) processes: usize,
     pub(super) cpu: f64,
+    /// The generator's processor time in a second, for each bot that was online.
+    pub(super) cpu_us_per_bot: f64,
     /// The share of the time in which the busiest process worked or waited for a processor.
     pub(super) busy: f64,
     /// How late the slowest process ran its timers.
@@ -144,6 +146,7 @@ impl Figures {
         let all_players = sessions as f64 * seats.players() / seats.online.max(f64::EPSILON);
         let database_cpu = before.database_cpu_s.zip(after.database_cpu_s);
         let database_cpu = database_cpu.map(|(then, now)| (now - then).max(0.0) / seconds);
+        let generator_cpu: f64 = rates(|tally| tally.cpu_s).sum();
         let (machine, machine_then) = (after.machine, before.machine);
         Self {
             seconds,
@@ -167,7 +170,8 @@ impl Figures {
             },
             generator: GeneratorFigures {
                 processes: after.bots.len(),
-                cpu: rates(|tally| tally.cpu_s).sum(),
+                cpu: generator_cpu,
+                cpu_us_per_bot: 1e6 * generator_cpu / seats.online.max(1.0),
                 busy: rates(|tally| tally.busy_s).fold(0.0, f64::max),
                 lag_p99_ms,
                 machine_busy: (machine.busy_ticks - machine_then.busy_ticks)
@@ -286,6 +290,22 @@ mod tests {
             machine: Machine::default(),
             database_cpu_s,
         }
+    }
+
+    #[test]
+    fn a_bot_costs_its_share_of_all_processes() {
+        let [before, after] = [100.0, 110.0].map(|at_s| {
+            let process = Tally {
+                cpu_s: at_s / 8.0,
+                ..Tally::default()
+            };
+            Reading {
+                bots: vec![process; 2],
+                ..reading(at_s, None)
+            }
+        });
+        let generator = Figures::between(&before, &after, LOBBY).generator;
+        assert_eq!((generator.processes, generator.cpu_us_per_bot), (2, 5_000.0));
     }
 
     #[test]
