@@ -8,6 +8,7 @@
 
 #![deny(clippy::disallowed_methods)]
 
+mod busy_pages;
 mod known_pages;
 mod refresh;
 
@@ -416,7 +417,8 @@ impl Primary {
             self.step(moment, given_up, room, io);
         }
         let has_backup = self.owner.configuration().backup.is_some();
-        if has_backup && self.refresh.is_due() {
+        let is_answered = self.last_snapshot.as_ref().is_none_or(LastSnapshot::is_acknowledged);
+        if has_backup && self.refresh.is_due(now_ms, is_answered) {
             self.step(moment, Input::Refresh, room, io);
         }
         self.first_backup_by_ms.take_if(|_| has_backup);
@@ -463,7 +465,7 @@ impl Primary {
                         self.last_snapshot = Some(last);
                         io.send_next_snapshot(&to, (match_id, epoch, at), captured, known);
                     }
-                    self.refresh = RefreshSchedule::after(room.game().base_bytes());
+                    self.refresh = RefreshSchedule::after(moment.now_ms, room.game().base_bytes());
                 }
                 Effect::Yield { ref to, epoch, last } | Effect::Exchange { ref to, epoch, last } => {
                     if let Some(moving) = &mut self.moving {

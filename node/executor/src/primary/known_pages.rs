@@ -1,4 +1,5 @@
-//! A snapshot that follows another carries only the pages that its backup lacks. Most of a script's memory stays as it is.
+//! A snapshot that follows another carries only what its backup lacks. Most pages of a script's memory stay as they are, and
+//! `busy_pages.rs` finds what has stayed of the others.
 //!
 //! Pure. Invariant: the backup puts together the very bytes that the owner encoded, or nothing: they have a checksum. A snapshot that
 //! cannot be put together counts as lost, and the one after a lost one is whole.
@@ -14,11 +15,20 @@ use rookery_protocol::NodeLife;
 use rookery_protocol::peer::replication::{ImagePart, ImageParts};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::busy_pages::{BusyPages, Stretch};
+
 /// The largest image that is put together: no message between nodes is larger.
 const IMAGE_BYTES_MAX: usize = 1 << 30;
 
-/// Where each page begins in an encoded image, by the hash of its bytes. It is set when the image is encoded, on another thread.
-type Places = Arc<OnceLock<HashMap<u64, usize>>>;
+/// What is known of an encoded image. It is set when the image is encoded, on another thread.
+type Places = Arc<OnceLock<Sent>>;
+
+#[derive(Debug)]
+struct Sent {
+    /// Where each page begins, by the hash of its bytes.
+    starts: HashMap<u64, usize>,
+    busy: BusyPages,
+}
 
 /// The last snapshot that an owner has sent to its backup.
 #[derive(Debug)]
@@ -53,6 +63,10 @@ impl LastSnapshot {
         (next, known)
     }
 
+    pub(super) fn is_acknowledged(&self) -> bool {
+        self.is_acknowledged
+    }
+
     /// A node says that it has the snapshot of this place.
     pub(super) fn acknowledged(&mut self, from: &NodeLife, at: u64) {
         self.is_acknowledged |= at == self.at && *from == self.to;
@@ -63,23 +77,52 @@ impl KnownPages {
     /// Cuts an encoded image, in which `pages` lie in this order, into what the backup has and what it lacks. None if it must get all.
     pub fn cut(self, image: &[u8], pages: &[Range<usize>]) -> Option<ImageParts> {
         let hashes: Vec<u64> = pages.iter().map(|page| xxh3_64(&image[page.clone()])).collect();
-        let starts = pages.iter().map(|page| page.start);
-        self.own.get_or_init(|| hashes.iter().copied().zip(starts).collect());
-        let earlier = self.earlier.as_ref()?.get()?;
+        let mut own = Sent {
+            starts: hashes
+                .iter()
+                .copied()
+                .zip(pages.iter().map(|page| page.start))
+                .collect(),
+            busy: BusyPages::default(),
+        };
+        let earlier = self.earlier.as_ref().and_then(|earlier| earlier.get());
+        let known = earlier.map(|earlier| earlier.stretches(image, pages.iter().cloned().zip(hashes), &mut own.busy));
+        self.own.get_or_init(|| own);
         let (mut parts, mut done) = (Vec::<ImagePart>::new(), 0);
-        for (page, hash) in pages.iter().zip(&hashes) {
-            let Some(&from) = earlier.get(hash) else { continue };
+        for Stretch { at, from, len } in known? {
             match parts.last_mut() {
-                Some(last) if done == page.start && last.from + last.len == from as u64 => {
-                    last.len += page.len() as u64
-                }
-                Some(_) | None => parts.push(part(&image[done..page.start], from, page.len())),
+                Some(last) if done == at && last.from + last.len == from as u64 => last.len += len as u64,
+                Some(_) | None => parts.push(part(&image[done..at], from, len)),
             }
-            done = page.end;
+            done = at + len;
         }
         parts.push(part(&image[done..], 0, 0));
         let checksum = xxh3_64(image);
         Some(ImageParts { parts, checksum })
+    }
+}
+
+impl Sent {
+    /// What this image has of the next one, whose pages come with their hashes. Those that have changed go to `busy`.
+    fn stretches(
+        &self,
+        next: &[u8],
+        pages: impl Iterator<Item = (Range<usize>, u64)>,
+        busy: &mut BusyPages,
+    ) -> Vec<Stretch> {
+        let (index, mut stretches) = (self.busy.index(), Vec::new());
+        for (page, hash) in pages {
+            let (mut at, len) = (page.start, page.len());
+            if let Some(&from) = self.starts.get(&hash) {
+                stretches.push(Stretch { at, from, len });
+            } else if busy.keep(at, &next[at..page.end]) {
+                while let Some(stretch) = index.find(&next[..page.end], at) {
+                    at = stretch.at + stretch.len;
+                    stretches.push(stretch);
+                }
+            }
+        }
+        stretches
     }
 }
 
@@ -108,6 +151,8 @@ pub fn join_parts(parts: &ImageParts, earlier: &[u8]) -> Option<Bytes> {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use rand_xoshiro::Xoshiro256PlusPlus;
+    use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
     use super::*;
 
@@ -160,6 +205,51 @@ mod tests {
         assert_eq!(join_parts(&parts, &[]), None);
         (parts.parts[0].from, parts.parts[0].len) = (1, u64::MAX);
         assert_eq!(join_parts(&parts, &image(&[1, 2, 3]).0), None);
+    }
+
+    /// Sends images of so many random pages, each of which gets an edit in between. Returns the new bytes of all but the first image.
+    fn new_bytes_of_edits(seed: u64, count: usize) -> Vec<usize> {
+        let mut chance = Xoshiro256PlusPlus::seed_from_u64(seed);
+        let mut below = |limit: usize| chance.next_u64() as usize % limit;
+        let mut contents: Vec<Vec<u8>> = (0..count)
+            .map(|_| (0..2_000).map(|_| below(256) as u8).collect())
+            .collect();
+        let (mut last, mut earlier, mut sizes) = (None, Vec::new(), Vec::new());
+        for at in 0..5 {
+            let (mut bytes, mut pages) = (vec![0; below(9)], Vec::new());
+            for page in &mut contents {
+                let place = below(page.len());
+                let replaced = place..page.len().min(place + below(9));
+                page.splice(replaced, (0..4 + below(5)).map(|_| below(256) as u8));
+                pages.push(bytes.len()..bytes.len() + page.len());
+                bytes.extend_from_slice(page);
+            }
+            let (next, known) = LastSnapshot::follow(last.take(), &node("a"), at);
+            last.insert(next).acknowledged(&node("a"), at);
+            if let Some(parts) = known.cut(&bytes, &pages) {
+                assert!(join_parts(&parts, &earlier).unwrap() == bytes, "seed {seed}");
+                sizes.push(parts.parts.iter().map(|part| part.new.len()).sum());
+            }
+            earlier = bytes;
+        }
+        sizes
+    }
+
+    #[test]
+    fn of_a_page_that_changes_again_only_the_changes_travel() {
+        for seed in 0..20 {
+            let sizes = new_bytes_of_edits(seed, 10);
+            assert!(
+                sizes[0] > 19_000 && sizes[1..].iter().all(|size| *size < 300),
+                "seed {seed}: {sizes:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_owner_keeps_only_so_many_changed_pages() {
+        let sizes = new_bytes_of_edits(1, 200);
+        assert!((130_000..150_000).contains(&sizes[3]), "{sizes:?}");
     }
 
     proptest! {

@@ -18,17 +18,27 @@ const REPLAY_MIN: Duration = Duration::from_millis(2);
 /// How much more for each byte of the snapshot: ten times what it costs to send one at 300 MB/s.
 const REPLAY_NS_PER_BYTE: u64 = 30;
 
+/// A longer replay is accepted for this long after a snapshot, up to [`REPLAY_BUSY`]. A node has few matches that are so busy: their replays
+/// together take no longer than the owner has played in this time.
+const PAUSE_MS: u64 = 1_000;
+const REPLAY_BUSY: Duration = Duration::from_millis(50);
+
+/// After this time a snapshot without an answer counts as lost. The next one is whole, which would slow down a slow backup even more.
+const ANSWER_WITHIN_MS: u64 = 5_000;
+
 /// What has happened since the last snapshot.
 #[derive(Debug, Default)]
 pub(super) struct RefreshSchedule {
+    sent_ms: u64,
     snapshot_bytes: usize,
     record_bytes: usize,
     played: Duration,
 }
 
 impl RefreshSchedule {
-    pub(super) fn after(snapshot_bytes: usize) -> Self {
+    pub(super) fn after(sent_ms: u64, snapshot_bytes: usize) -> Self {
         Self {
+            sent_ms,
             snapshot_bytes,
             ..Self::default()
         }
@@ -42,10 +52,15 @@ impl RefreshSchedule {
         self.played += took;
     }
 
-    pub(super) fn is_due(&self) -> bool {
+    pub(super) fn is_due(&self, now_ms: u64, is_answered: bool) -> bool {
         let bytes_max = RECORD_BYTES_MAX.min(RECORD_BYTES_MIN + self.snapshot_bytes * RECORD_BYTES_PER_BYTE);
         let replay_max = REPLAY_MIN + Duration::from_nanos(self.snapshot_bytes as u64 * REPLAY_NS_PER_BYTE);
-        self.record_bytes > bytes_max || self.played > replay_max
+        let pause_ms = match is_answered {
+            false => ANSWER_WITHIN_MS,
+            true if self.played > REPLAY_BUSY => 0,
+            true => PAUSE_MS,
+        };
+        self.record_bytes > bytes_max || self.played > replay_max && now_ms >= self.sent_ms + pause_ms
     }
 }
 
@@ -56,14 +71,32 @@ mod tests {
     #[test]
     fn a_large_match_gets_snapshots_less_often() {
         let is_due = |snapshot_bytes, bytes, played_ms| {
-            let mut schedule = RefreshSchedule::after(snapshot_bytes);
+            let mut schedule = RefreshSchedule::after(0, snapshot_bytes);
             schedule.appended(bytes);
             schedule.played(Duration::from_millis(played_ms));
-            schedule.is_due()
+            schedule.is_due(PAUSE_MS, true)
         };
         assert!(!is_due(10 << 10, 100 << 10, 2));
         assert!(is_due(10 << 10, 110 << 10, 0) && is_due(10 << 10, 0, 3));
         assert!(!is_due(16 << 20, 30 << 20, 500));
         assert!(is_due(16 << 20, 33 << 20, 0) && is_due(16 << 20, 0, 520));
+    }
+
+    #[test]
+    fn a_busy_match_pauses_between_snapshots_and_waits_for_a_slow_backup() {
+        let due_after_ms = |bytes, played_ms, is_answered| {
+            let mut schedule = RefreshSchedule::after(700, 10 << 10);
+            schedule.appended(bytes);
+            schedule.played(Duration::from_millis(played_ms));
+            (0..10_000).find(|ms| schedule.is_due(700 + ms, is_answered))
+        };
+        assert_eq!(due_after_ms(0, 50, true), Some(1_000));
+        assert_eq!(due_after_ms(0, 51, true), Some(0));
+        assert_eq!(due_after_ms(0, 51, false), Some(5_000));
+        assert_eq!(
+            due_after_ms(110 << 10, 0, false),
+            Some(0),
+            "the backup's memory comes first"
+        );
     }
 }
