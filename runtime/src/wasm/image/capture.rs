@@ -408,13 +408,17 @@ impl<'a> Collector<'a> {
                 let index = self.next;
                 self.next += 1;
                 let before = self.take_previous(index);
-                if !written.has(at) || page == self.base.page(index as usize) {
+                if !written.has(at) {
                     continue;
                 }
-                let hash = xxh3_128(page);
-                let kept = before.filter(|before| before.hash == hash).cloned();
-                let kept = kept.unwrap_or_else(|| Arc::new(self.packer.pack(page, hash)));
-                self.pages.push((index, kept));
+                // Most pages are as in the previous image, and then the fresh page need not be fetched.
+                let hash = before.map(|_| xxh3_128(page));
+                if let Some(same) = before.filter(|before| Some(before.hash) == hash) {
+                    self.pages.push((index, Arc::clone(same)));
+                } else if page != self.base.page(index as usize) {
+                    let packed = self.packer.pack(page, hash.unwrap_or_else(|| xxh3_128(page)));
+                    self.pages.push((index, Arc::new(packed)));
+                }
             }
         }
     }
