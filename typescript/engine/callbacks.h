@@ -30,7 +30,7 @@ JSValue callbacks_call(JSContext *ctx, const void *instance, JSValueConst functi
     JSStackFrame *outer = callbacks_boundary;
     const void *outer_instance = callbacks_instance;
     callbacks_boundary = ctx->rt->current_stack_frame, callbacks_instance = instance;
-    JSValue result = JS_Call(ctx, function, JS_UNDEFINED, argc, argv);
+    JSValue result = call_borrowing(ctx, function, JS_UNDEFINED, argc, argv);
     callbacks_boundary = outer, callbacks_instance = outer_instance;
     return result;
 }

@@ -7,6 +7,8 @@
 
 #define SLOTS_MAX 64
 #define PAGE 4096
+/* A call costs more in the sandbox than the conversion of a number. */
+#define ALWAYS static inline __attribute__((always_inline))
 #define EXPORT(name) __attribute__((export_name(name)))
 
 typedef union { int32_t i; int64_t l; float f; double d; } slot;
@@ -43,6 +45,9 @@ static uint32_t callables_len;
 
 /* Of instances that have a memory. */
 static uint64_t calls;
+
+/* The import whose answer is repeated (sdk/wasm-clock.ts). `of` is null whenever JavaScript has run since. */
+static struct { instance *of; uint32_t which; int32_t argument; slot answer; bool is_wanted; } repeated;
 
 /* ---- The build (runtime/src/wasm/preinit/packages.rs) ---- */
 
@@ -184,25 +189,36 @@ static __attribute__((noinline)) JSValue referenced(uint32_t handle) {
     return handle ? JS_DupValue(js, references[handle - 1]) : JS_NULL;
 }
 
-/* False after it has thrown. */
-static inline bool to_slot(char letter, JSValueConst value, slot *to) {
+static __attribute__((noinline)) bool convert(char letter, JSValueConst value, slot *to) {
     if (letter == 'l') return !JS_ToBigInt64(js, &to->l, value);
-    bool is_int = JS_VALUE_GET_TAG(value) == JS_TAG_INT;
-    if (letter == 'i') return is_int ? to->i = JS_VALUE_GET_INT(value), true : !JS_ToInt32(js, &to->i, value);
+    if (letter == 'i') return !JS_ToInt32(js, &to->i, value);
     if (letter == 'r') return to->i = handle_of(value), true;
     double number;
-    if (is_int) number = JS_VALUE_GET_INT(value);
-    else if (JS_TAG_IS_FLOAT64(JS_VALUE_GET_TAG(value))) number = JS_VALUE_GET_FLOAT64(value);
-    else if (JS_ToFloat64(js, &number, value)) return false;
+    if (JS_ToFloat64(js, &number, value)) return false;
     if (letter == 'f') to->f = number;
     else to->d = number;
     return true;
 }
 
-static inline JSValue of_slot(char letter, slot from) {
+/* False after it has thrown. */
+ALWAYS bool to_slot(char letter, JSValueConst value, slot *to) {
+    int tag = JS_VALUE_GET_TAG(value);
+    bool is_int = tag == JS_TAG_INT || tag == JS_TAG_BOOL;
+    if (letter == 'i' && is_int) return to->i = JS_VALUE_GET_INT(value), true;
+    if ((letter != 'f' && letter != 'd') || !(is_int || JS_TAG_IS_FLOAT64(tag))) return convert(letter, value, to);
+    double number = is_int ? JS_VALUE_GET_INT(value) : JS_VALUE_GET_FLOAT64(value);
+    if (letter == 'f') to->f = number;
+    else to->d = number;
+    return true;
+}
+
+ALWAYS JSValue of_slot(char letter, slot from) {
     if (letter == 'i') return JS_NewInt32(js, from.i);
     if (letter == 'r') return referenced(from.i);
-    return letter == 'l' ? JS_NewBigInt64(js, from.l) : JS_NewNumber(js, letter == 'f' ? from.f : from.d);
+    if (letter == 'l') return JS_NewBigInt64(js, from.l);
+    double number = letter == 'f' ? from.f : from.d;
+    int32_t whole = __builtin_wasm_trunc_saturate_s_i32_f64(number);
+    return (slot){.d = whole}.l == (slot){.d = number}.l ? JS_NewInt32(js, whole) : JS_NewFloat64(js, number);
 }
 
 /* ---- Calls of a package ---- */
@@ -213,6 +229,7 @@ static inline JSValue dispatch(JSContext *ctx, callable it, JSValueConst *argv) 
         if (!to_slot(it.of.letters[i], argv[i], &slots[i])) return JS_EXCEPTION;
     calls += instances[it.instance]->has_memory;
     dispatchers[it.instance](it.entry, slots);
+    repeated.of = NULL;
     if (instances[it.instance]->has_thrown) return instances[it.instance]->has_thrown = false, JS_EXCEPTION;
     const char *results = it.of.letters + it.of.params + 1;
     if (it.of.results < 2) return it.of.results ? of_slot(*results, slots[0]) : JS_UNDEFINED;
@@ -268,26 +285,48 @@ static JSValue add_instance(JSContext *ctx, JSValueConst self, int argc, JSValue
     return JS_NewArrayFrom(ctx, 2, both);
 }
 
-/* Unless the package unwinds, what is thrown here ends the call of the match. */
-EXPORT("package_import") void package_import(instance *it, uint32_t which) {
-    signature of = it->imports[which].of;
-    JSValue arguments[of.params + 1];
-    for (int i = 0; i < of.params; i++) arguments[i] = of_slot(of.letters[i], it->slots[i]);
-    JSValue result = callbacks_call(js, it, it->imports[which].function, of.params, arguments);
-    for (int i = 0; i < of.params; i++)
-        if (of.letters[i] == 'l' || of.letters[i] == 'r') JS_FreeValue(js, arguments[i]);
-    /* A conversion may run JavaScript that uses the slots. */
-    slot results[of.results + 1];
-    bool is_well = !JS_IsException(result);
-    for (int i = 0; is_well && i < of.results; i++) {
-        JSValue one = of.results == 1 ? JS_DupValue(js, result) : JS_GetPropertyUint32(js, result, i);
-        is_well = !JS_IsException(one) && to_slot(of.letters[of.params + 1 + i], one, &results[i]);
+/* False after it has thrown. A conversion may run JavaScript that uses the slots, so they are written last. */
+static __attribute__((noinline)) bool to_slots(signature of, JSValueConst list, slot *to) {
+    slot results[of.results];
+    for (int i = 0; i < of.results; i++) {
+        JSValue one = JS_GetPropertyUint32(js, list, i);
+        bool is_well = !JS_IsException(one) && convert(of.letters[of.params + 1 + i], one, &results[i]);
         JS_FreeValue(js, one);
+        if (!is_well) return false;
     }
+    memcpy(to, results, sizeof(results));
+    return true;
+}
+
+/* Unless the package unwinds, what is thrown here ends the call of the match. */
+ALWAYS void call_import(instance *it, uint32_t which) {
+    signature of = it->imports[which].of;
+    JSValue arguments[of.params + 2];
+    int32_t first = it->slots[0].i;
+    bool are_counted = false;
+    repeated.of = NULL;
+    for (int i = 0; i < of.params; i++) {
+        arguments[i] = of_slot(of.letters[i], it->slots[i]);
+        are_counted |= JS_VALUE_HAS_REF_COUNT(arguments[i]);
+    }
+    JSValue result = callbacks_call(js, it, it->imports[which].function, of.params, arguments);
+    for (int i = 0; are_counted && i < of.params; i++) JS_FreeValue(js, arguments[i]);
+    bool is_well = !JS_IsException(result);
+    if (is_well && of.results) is_well = of.results == 1 ? to_slot(of.letters[of.params + 1], result, it->slots) : to_slots(of, result, it->slots);
     if (!is_well && !it->unwinds) exports_fail("explainThrough", JS_GetException(js));
-    JS_FreeValue(js, result);
+    if (JS_VALUE_HAS_REF_COUNT(result)) JS_FreeValue(js, result);
     if (!is_well) callbacks_unwinds(js, it), it->has_thrown = true;
-    for (int i = 0; is_well && i < of.results; i++) it->slots[i] = results[i];
+    if (repeated.is_wanted) repeated = (typeof(repeated)){it, which, first, it->slots[0]};
+}
+
+EXPORT("package_import") void package_import(instance *it, uint32_t which) {
+    if (it == repeated.of && which == repeated.which && it->slots[0].i == repeated.argument) it->slots[0] = repeated.answer;
+    else call_import(it, which);
+}
+
+static JSValue repeat_answer(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) {
+    repeated.is_wanted = true;
+    return JS_UNDEFINED;
 }
 
 static JSValue trap(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) { exports_fail("explainThrough", argv[0]); }
@@ -301,6 +340,7 @@ JSValue webassembly_object(void) {
         JS_CFUNC_DEF("buffer", 2, buffer),     JS_CFUNC_DEF("detach", 1, detach),     JS_CFUNC_DEF("addInstance", 2, add_instance),
         JS_CFUNC_DEF("function", 3, function), JS_CFUNC_DEF("place", 3, place),       JS_CFUNC_DEF("calls", 0, count_calls),
         JS_CFUNC_DEF("throwSwallowed", 0, callbacks_throw_pending), JS_CFUNC_DEF("trap", 1, trap),
+        JS_CFUNC_DEF("repeatAnswer", 0, repeat_answer),
     };
     JSValue all = JS_NewObject(js);
     JS_SetPropertyFunctionList(js, all, functions, sizeof(functions) / sizeof(functions[0]));

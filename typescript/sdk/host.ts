@@ -59,6 +59,8 @@ interface Wasm {
   addInstance(hasMemory: boolean, unwinds: boolean, ...functionsAndSignatures: unknown[]): [instance: number, element: number] | undefined;
   function(instance: number, entry: number, signature: string): (...values: unknown[]) => unknown;
   place(instance: number, base: number, size: number): void;
+  /** The last act of an import with one `i32` and one result: until JavaScript runs again, the same argument gets the same answer. */
+  repeatAnswer(): void;
   /** How often instances with a memory have been called. */
   calls(): number;
   /** Throws the exception of a callback that a package has swallowed, if there is one (engine/callbacks.h). */

@@ -23,6 +23,16 @@ export function wrap(holder: Rapier, name: string, by: (self: Rapier, call: () =
   };
 }
 
+/** Has `hook` run first in a method of up to three parameters, if this version has it. Unlike `wrap`, a call allocates nothing. */
+export function before(holder: Rapier, name: string, hook: (self: Rapier, first: Rapier) => unknown): void {
+  const original = holder[name];
+  if (!original) return;
+  holder[name] = function (this: unknown, first: unknown, second: unknown, third: unknown): unknown {
+    hook(this, first);
+    return original.call(this, first, second, third);
+  };
+}
+
 /** An object of Rapier's own class with the same pointers, on which no method of a subclass runs. */
 export function asPlain(kind: Rapier, object: Rapier): Rapier {
   return Object.assign(Object.create(kind.prototype), object);

@@ -1,7 +1,7 @@
 // Saves Rapier's event queues. Reading an event removes it, and none can be put back. So a save moves the events that wait into a backlog,
 // which the queue's methods serve first, in the saved match as in the loaded one.
 
-import { answer, type Carrier, type Rapier, wrap } from "./rapier-api.ts";
+import { answer, before, type Carrier, type Rapier } from "./rapier-api.ts";
 
 const FORCE_GETTERS = ["collider1", "collider2", "totalForce", "totalForceMagnitude", "maxForceDirection", "maxForceMagnitude"];
 
@@ -27,9 +27,9 @@ export function eventQueues(rapier: Rapier): Carrier {
   const clear = (backlog: Backlog | undefined): unknown =>
     backlog && Object.assign(backlog, { collisions: [], forces: backlog.clearsForces ? [] : backlog.forces, tears: [] });
   const serve = (method: string, list: "collisions" | "forces" | "tears", argumentsOf: (event: Rapier) => unknown[]): void =>
-    wrap(EventQueue.prototype, method, (queue, call, [callback]) => {
-      for (const event of backlogs.get(queue.raw)?.[list].splice(0) ?? []) callback(...argumentsOf(event));
-      return call();
+    before(EventQueue.prototype, method, (queue, callback) => {
+      const events = backlogs.get(queue.raw)?.[list];
+      if (events?.length) for (const event of events.splice(0)) callback(...argumentsOf(event));
     });
 
   serve("drainCollisionEvents", "collisions", (event) => event);
@@ -38,14 +38,10 @@ export function eventQueues(rapier: Rapier): Carrier {
     const getters = FORCE_GETTERS.map((name, at) => [name, (target?: object): unknown => answer(results[at], target)]);
     return [Object.assign(new rapier.TempContactForceEvent(), Object.fromEntries(getters))];
   });
-  wrap(EventQueue.prototype, "clear", (queue, call) => {
-    clear(backlogs.get(queue.raw));
-    return call();
-  });
-  wrap(rapier.World.prototype, "step", (_, call, [queue]) => {
+  before(EventQueue.prototype, "clear", (queue) => clear(backlogs.get(queue.raw)));
+  before(rapier.World.prototype, "step", (_, queue) => {
     const backlog = backlogs.get(queue?.raw);
     if (backlog?.autoDrain) clear(backlog);
-    return call();
   });
 
   return {

@@ -5,7 +5,7 @@ import type { Unsaved } from "./adapters.ts";
 import { running } from "./globals.ts";
 import { engine } from "./host.ts";
 import { caller, withOrigins } from "./origins.ts";
-import { type Carrier, type Rapier, wrap } from "./rapier-api.ts";
+import { before, type Carrier, type Rapier, wrap } from "./rapier-api.ts";
 import { report } from "./trouble.ts";
 
 const SETS = ["bodies", "colliders", "impulseJoints", "multibodyJoints", "softBodies"];
@@ -41,12 +41,7 @@ export class Worlds implements Carrier {
   constructor(private readonly rapier: Rapier) {
     const { World } = rapier;
     this.#takeSnapshot = World.prototype.takeSnapshot;
-    for (const method of ["step", "createRigidBody", "createCollider"]) {
-      wrap(World.prototype, method, (world, call) => {
-        this.#use(world);
-        return call();
-      });
-    }
+    for (const method of ["step", "createRigidBody", "createCollider"]) before(World.prototype, method, (world) => this.#use(world));
     wrap(World.prototype, "takeSnapshot", (world, call) => (this.#saved?.add(world.bodies.raw) ? withExtras(call(), world) : call()));
     wrap(World, "restoreSnapshot", (_, call, [snapshot]) => {
       const world = call();

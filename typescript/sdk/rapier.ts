@@ -9,6 +9,7 @@ import { type Adapter, adapters, isPointer, type Unsaved } from "./adapters.ts";
 import { asPlain, type Carrier, type Rapier } from "./rapier-api.ts";
 import { characters, pids, vehicles } from "./rapier-controllers.ts";
 import { eventQueues } from "./rapier-events.ts";
+import { shortenSteps } from "./rapier-steps.ts";
 import { Worlds } from "./rapier-worlds.ts";
 
 /** An object that owns pointers. `loaded` is set by `restore`. */
@@ -23,6 +24,7 @@ const adapted = new Set<unknown>();
 export function adapt(file: string, exports: Rapier): void {
   if (!exports.World?.restoreSnapshot || !exports.RigidBodySet || adapted.has(exports.World)) return;
   adapted.add(exports.World);
+  shortenSteps(exports, () => versionOf(exports));
   adapters.push(new RapierAdapter(file.replace(/.*node_modules\/((?:@[^/]+\/)?[^/]+).*/, "$1"), exports));
 }
 

@@ -16,6 +16,8 @@ export function setTape(next: Tape | undefined): void {
   tape = next;
 }
 
+export const isTaping = (): boolean => tape !== undefined;
+
 /** Returns what the match is to see in place of a fresh number. */
 export function taped(fresh: number): number {
   if (!tape) return fresh;

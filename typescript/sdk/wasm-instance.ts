@@ -2,6 +2,7 @@
 
 import { memoryOwners } from "./adapters.ts";
 import { engine } from "./host.ts";
+import { isClock, repeating } from "./wasm-clock.ts";
 import { CompileError, LinkError, trapping } from "./wasm-errors.ts";
 import { mustBeOpen, owner, refusal } from "./wasm-loading.ts";
 import { Memory, windowOf } from "./wasm-memory.ts";
@@ -116,7 +117,7 @@ function link({ owner, interface: { imports, memory: pages } }: Read, given: Imp
     const lacks = (what: string): LinkError => new LinkError(refusal(`imports ${module}.${name}, which must be ${what}`, owner));
     if (signature) {
       if (typeof value !== "function") throw lacks("a function");
-      functions.push(value, signature);
+      functions.push(isClock(name, signature, imports) ? repeating(value as Callable) : value, signature);
     } else {
       const [initial, maximum] = pages ?? [0, null];
       const fits = value instanceof Memory && value.buffer.byteLength >= initial << 16;

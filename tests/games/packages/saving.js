@@ -117,6 +117,30 @@ function testObjects() {
   });
 }
 
+function testSteps() {
+  test("a step compares bodies with their objects only if some are missing, or the world has a soft body", () => {
+    const { game } = new MockHost(Game);
+    const { world } = game;
+    const ball = game.add(0, 5);
+    const joint = game.hinge(ball, game.add(2, 5));
+    const compares = () => {
+      let hasCompared = false;
+      world.bodies.unmapRemovedBodies = () => (hasCompared = true);
+      world.step();
+      return hasCompared;
+    };
+    assert(!compares());
+    world.colliders.unmap(game.floor.handle);
+    assert(compares() && world.getCollider(game.floor.handle));
+    world.bodies.map.delete(ball.handle);
+    assert(compares() && world.getRigidBody(ball.handle));
+    world.impulseJoints.raw.remove(joint.handle, true);
+    assert(compares() && world.impulseJoints.len() === 0 && !compares());
+    world.softBodies.raw.len = () => 1;
+    assert(compares());
+  });
+}
+
 function testGoingOn() {
   test("a world goes on exactly while bodies and joints come and go", () => {
     const step = (game, count) => {
@@ -291,6 +315,7 @@ function testRefusals() {
 export function testSaving(library) {
   RAPIER = library;
   testObjects();
+  if (RAPIER.version().startsWith("0.21.")) testSteps();
   testGoingOn();
   testRefusals();
 }

@@ -1,5 +1,6 @@
 //! WebAssembly in a script. `rookery_wasm_packages` has the tests of rewritten code, and `scripts/checks/games packages` plays real packages.
 
+mod clock;
 mod tools;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -69,6 +70,11 @@ fn a_package_works_as_in_a_browser_and_is_undone_and_replayed_with_its_match() {
         (
             &format!("globalThis.{back}"),
             r#"["-4611686018427387904,114","-1,-2305843009213693952,0.10000000149011612,3"]"#,
+        ),
+        (
+            "back = (...all) => (this.got = all, [0n, 0]);
+             [-0, 2 ** 31, -(2 ** 31), NaN, 0.5, true].map((x) => (around(x, 0n, x, x), Object.is(this.got[3], +x) && this.got[0]))",
+            "[0,-2147483648,-2147483648,0,0,1]",
         ),
         (
             "this.old = new Uint8Array(memory.buffer); this.old[1] = 6; count.value = 7n; peek(1)",

@@ -16,6 +16,15 @@ const VALUES_MAX: usize = 1_000;
 const ALL_BYTES_MAX: u32 = 400_000;
 const FUNCTIONS_MAX: usize = 20_000;
 
+/// The files of the SDK that run in each step of Rapier. Only a script with Rapier has them.
+const OF_RAPIER: &[&[u8]] = &[
+    b"rapier-api",
+    b"rapier-controllers",
+    b"rapier-events",
+    b"rapier-steps",
+    b"rapier-worlds",
+];
+
 const SDK: &[u8] = b"rookery:";
 
 /// The files of the SDK that run in most calls of a match.
@@ -58,7 +67,7 @@ fn busy_files<'a>(functions: &'a [Function], top_levels: &[u32]) -> BTreeSet<&'a
     let is_closure = |function: &&Function| function.has_objects && inner.contains(&value(tag::BYTECODE, function.at));
     let used = functions.iter().filter(is_closure).filter_map(file_of_sdk);
     let used = used.filter(|file| BUSY_IF_USED.contains(file));
-    used.chain(BUSY.iter().copied()).collect()
+    used.chain(BUSY.iter().chain(OF_RAPIER).copied()).collect()
 }
 
 /// The addresses of their functions.

@@ -94,7 +94,6 @@ export default class Football implements Match<Types> {
       const { x, y } = body.translation();
       body.setLinvel({ x: (runner.x - x) * STEP_HZ, y: (runner.y - y) * STEP_HZ }, true);
     }
-    this.world.timestep = 1 / STEP_HZ;
     this.world.step(this.events);
     // If it has arrived, the row stays exactly as its player has predicted it. Only a collision corrects it.
     for (const runner of runners.values()) {
@@ -199,6 +198,7 @@ export default class Football implements Match<Types> {
   }
 
   private layOut(): void {
+    this.world.timestep = 1 / STEP_HZ;
     this.targets.red.setTranslationWrtParent({ x: PITCH.x + GOAL.depth, y: 0 });
     this.targets.blue.setTranslationWrtParent({ x: -PITCH.x - GOAL.depth, y: 0 });
     for (const old of this.walls.splice(0)) this.world.removeCollider(old, false);
