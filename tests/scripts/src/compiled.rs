@@ -7,7 +7,7 @@ mod values;
 
 use rookery_runtime::wasm::Module;
 
-use super::{BUDGET, ENGINE, class, engine, module, project, started};
+use super::{BUDGET, ENGINE, class, engine, module, project, started, started_with};
 
 pub(super) fn interpreted(text: &str) -> Module {
     let dir = tempfile::tempdir().unwrap();
@@ -147,4 +147,15 @@ fn inlined_callbacks_patterns_and_math_do_what_the_interpreter_does() {
             return assert!(index > 300);
         }
     }
+}
+
+#[test]
+fn inlined_callbacks_end_with_the_cpu_budget() {
+    let members = "message() { list.some((a) => list.some((b) => list.some((c) => a + b + c < 0))); }";
+    let module = module(&format!(
+        "const list = Array.from({{ length: 9999 }}, () => 1); {}",
+        class(members)
+    ));
+    let result = started_with(&module, 1, 100_000).run("0");
+    assert!(result.starts_with("time: "), "{result}");
 }

@@ -39,6 +39,8 @@ pub(crate) struct Translated {
 pub(crate) enum Exit {
     /// To the interpreter, which goes on from the last checkpoint.
     Slow,
+    /// Out of a bypass, to the general code that follows it.
+    General,
     /// With [`RESULT`].
     Return,
     /// To the entry at this place in the bytecode.
@@ -57,6 +59,7 @@ pub(crate) enum Item {
         is_needed: bool,
     },
     Entry,
+    Bypass,
     Gap(Vec<Item>),
 }
 
@@ -64,14 +67,19 @@ pub(crate) enum Item {
 #[derive(Clone, Copy)]
 pub(crate) struct Gap(usize);
 
-pub(crate) struct Mark(usize, Vec<(ValType, bool)>);
+pub(crate) struct Mark {
+    items: usize,
+    checkpoint: Option<usize>,
+    registers: Vec<(ValType, bool)>,
+}
 
 #[derive(Default)]
 pub(crate) struct Body {
     items: Vec<Item>,
     /// The number of each entry, by its place in the bytecode.
     entries: BTreeMap<u32, u32>,
-    checkpoint: usize,
+    /// The item from which the interpreter would go on. None in a bypass that has had no effect yet.
+    checkpoint: Option<usize>,
     /// The type of each register, and whether it is taken.
     registers: Vec<(ValType, bool)>,
 }
@@ -119,13 +127,31 @@ impl Body {
     }
 
     pub(crate) fn mark(&self) -> Mark {
-        Mark(self.items.len(), self.registers.clone())
+        Mark {
+            items: self.items.len(),
+            checkpoint: self.checkpoint,
+            registers: self.registers.clone(),
+        }
     }
 
     /// Takes back all since the mark, after which there must be no checkpoint.
     pub(crate) fn rewind(&mut self, mark: Mark) {
-        self.items.truncate(mark.0);
-        self.registers = mark.1;
+        self.items.truncate(mark.items);
+        (self.checkpoint, self.registers) = (mark.checkpoint, mark.registers);
+    }
+
+    /// Until the next checkpoint, a guard that fails leads to the end of the bypass.
+    pub(crate) fn begin_bypass(&mut self) {
+        self.items.push(Item::Bypass);
+        self.checkpoint = None;
+    }
+
+    /// Goes on with the checkpoint and the registers of the mark, which is from before the bypass.
+    pub(crate) fn end_bypass(&mut self, mark: &Mark) {
+        self.code([Code::End]);
+        self.checkpoint = mark.checkpoint;
+        self.registers.iter_mut().for_each(|register| register.1 = false);
+        self.registers[..mark.registers.len()].copy_from_slice(&mark.registers);
     }
 
     pub(crate) fn taken(&self) -> usize {
@@ -171,12 +197,12 @@ impl Body {
     }
 
     pub(crate) fn leave(&mut self, exit: Exit) {
-        self.note(exit);
+        let exit = self.route(exit);
         self.items.push(Item::Leave(exit));
     }
 
     pub(crate) fn leave_if(&mut self, condition: impl Build, exit: Exit) {
-        self.note(exit);
+        let exit = self.route(exit);
         self.emit(condition.expr());
         self.items.push(Item::LeaveIf(exit));
     }
@@ -194,10 +220,14 @@ impl Body {
         self.when_not(Expr(Vec::new()), |body| body.leave(Exit::Slow));
     }
 
-    fn note(&mut self, exit: Exit) {
-        if let (Exit::Slow, Item::Checkpoint { is_needed, .. }) = (exit, &mut self.items[self.checkpoint]) {
-            *is_needed = true;
+    /// Where an exit leads from here. One to the interpreter needs its checkpoint.
+    fn route(&mut self, exit: Exit) -> Exit {
+        match (exit, self.checkpoint.map(|index| &mut self.items[index])) {
+            (Exit::Slow, None) => return Exit::General,
+            (Exit::Slow, Some(Item::Checkpoint { is_needed, .. })) => *is_needed = true,
+            _ => {}
         }
+        exit
     }
 
     pub(crate) fn entry(&mut self, at: u32) {
@@ -209,7 +239,7 @@ impl Body {
     /// The frame is now as the interpreter would have it at this place.
     pub(crate) fn checkpoint(&mut self, at: u32, depth: usize) {
         let bits = u64::from(at) | (depth as u64) << 16 | (self.entries.len() as u64 - 1) << 32;
-        self.checkpoint = self.items.len();
+        self.checkpoint = Some(self.items.len());
         self.items.push(Item::Checkpoint { bits, is_needed: false });
     }
 
@@ -239,6 +269,7 @@ impl Body {
             let label = match exit {
                 Exit::To(at) => writer.way_to(self.entries[&at]),
                 Exit::Slow => Label::Slow,
+                Exit::General => Label::General,
                 Exit::Return => Label::Return,
             };
             writer.depth(label)
@@ -246,6 +277,7 @@ impl Body {
         for item in items {
             match item {
                 Item::Code(code) => writer.code(code),
+                Item::Bypass => writer.open(Label::General),
                 Item::Gap(items) => self.write(writer, items),
                 Item::Hint(is_likely) => writer.hint(*is_likely),
                 Item::Leave(exit) => {
@@ -254,7 +286,7 @@ impl Body {
                 }
                 Item::LeaveIf(exit) => {
                     let depth = depth(writer, *exit);
-                    if let Exit::Slow = exit {
+                    if let Exit::Slow | Exit::General = exit {
                         writer.hint(false);
                     }
                     writer.code(&Code::BrIf(depth));

@@ -12,6 +12,7 @@ mod variables;
 
 use wasm_encoder::ValType::I32;
 
+use self::inlining::Callees;
 use crate::body::{Body, Exit, RESULT, Translated};
 use crate::bytecode::{Op, Step};
 use crate::code::Build;
@@ -38,9 +39,15 @@ enum After {
     Gone,
 }
 
-pub(crate) fn translate(script: &Script, number: u32, additions: &mut Additions) -> Translated {
+/// Adds the steps that it inlines to those of the script so far.
+pub(crate) fn translate(
+    script: &Script,
+    number: u32,
+    additions: &mut Additions,
+    inlined_steps: &mut usize,
+) -> Translated {
     let unit = &script.units[number as usize];
-    let mut it = Translator::new(script, unit, additions);
+    let mut it = Translator::new(script, unit, additions, *inlined_steps);
     let is_left = left_to_the_interpreter(unit);
     let first = if it.frame.this.is_some() { 2 } else { 0 };
     let (mut after, mut entered_at) = (After::Gone, 0);
@@ -51,7 +58,7 @@ pub(crate) fn translate(script: &Script, number: u32, additions: &mut Additions)
         if let Some(depth) = unit.flow.depths[index].filter(|_| begins) {
             let is_long = (depth == 0 && step.at - entered_at > RUN_BYTES) || it.body.taken() > REGISTERS_MAX;
             let is_wanted = !is_left[index] && (after != After::Directly || is_long);
-            if is_wanted || index == first || unit.flow.targets.contains(&step.at) {
+            if is_wanted || index == first || unit.flow.targets.contains(&step.at) || it.joins.contains(&step.at) {
                 if after != After::Gone {
                     it.flush();
                 }
@@ -69,6 +76,7 @@ pub(crate) fn translate(script: &Script, number: u32, additions: &mut Additions)
         it.note_write(step.op);
         it.index += 1;
     }
+    *inlined_steps += it.inlined_steps;
     let (prologue, epilogue) = it.frame.around(&mut it.body, script.description);
     it.body.finish(helpers::unit(number), prologue, epilogue)
 }
@@ -111,26 +119,50 @@ impl Translator<'_> {
                 self.unpack_literal(&pattern)
             }
             Op::Array(count) => self.new_array(count),
-            Op::Closure(_) if self.inline_scan() => {
-                if !matches!(self.next_in_line(), Some(Op::Branch(..))) {
-                    return Some(After::Entry);
-                }
+            Op::Closure(function) => {
+                self.bypass(Self::inline_scan);
+                self.new_closure(function);
             }
-            Op::Closure(function) => self.new_closure(function),
             Op::Call(kind, count) => {
-                if self.math(kind, count).is_none() && !self.inline(kind, count) {
+                if self.math(kind, count).is_none() && self.inline(kind, count, Callees::Plain).is_none() {
+                    self.bypass(|it| it.inline(kind, count, Callees::Any));
                     self.call(kind, count);
                     return Some(After::Entry);
                 }
             }
-            Op::BeginLoop if self.next_in_line().is_none_or(|next| matches!(next, Op::Jump(_))) => self.begin_loop(),
-            Op::StepLoop(above) if self.cursor(above.into()).is_none() => self.step_loop(above.into()),
+            Op::BeginLoop => {
+                self.bypass(Self::unpack_array);
+                self.begin_loop();
+            }
+            Op::StepLoop(above) => self.step_loop(above.into()),
+            Op::EndLoop => {
+                // The interpreter closes any iterator but that of an array.
+                self.end_loop();
+                return Some(After::Entry);
+            }
             Op::Branch(when, target) => self.branch(when, target),
             Op::Jump(target) => return Some(self.jump(target)),
             Op::Return => return Some(self.leave()),
             _ => self.compute(self.step())?,
         }
         Some(After::Directly)
+    }
+
+    /// Puts a fast translation of the next steps before their general one, and jumps past that. Where a guard fails the general code
+    /// runs instead of the interpreter, so a guess that is always wrong costs little.
+    fn bypass(&mut self, translate: impl FnOnce(&mut Self) -> Option<()>) {
+        self.attempt_aside(|it| {
+            translate(it)?;
+            if let Some(op @ (Op::Branch(..) | Op::Return)) = it.next_in_line() {
+                it.index += 1;
+                if it.translate(op) == Some(After::Gone) {
+                    return Some(());
+                }
+            }
+            it.joins.insert(it.step().next);
+            it.jump(it.step().next);
+            Some(())
+        });
     }
 
     /// Only then may the step have an effect.

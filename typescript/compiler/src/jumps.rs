@@ -25,6 +25,8 @@ pub(crate) enum Label {
     Loop(u32),
     /// After the table of that loop.
     Head(u32),
+    /// After a bypass.
+    General,
     Slow,
     Return,
 }

@@ -51,7 +51,8 @@ pub fn compile(memory: &mut Vec<u8>, description: &str) -> Result<Vec<u8>, Compi
         serde_json::from_str(description).map_err(|error| CompileError(error.to_string()))?;
     let script = Script::read(memory, &description).map_err(CompileError)?;
     let mut additions = Additions::after(memory, script.units.iter().map(|unit| unit.literals.bytes()).sum());
-    let translate = |number| function::translate(&script, number, &mut additions);
+    let mut inlined_steps = 0;
+    let translate = |number| function::translate(&script, number, &mut additions, &mut inlined_steps);
     let functions: Vec<_> = (0..script.units.len() as u32).map(translate).collect();
     let module = module::assemble(&description, &functions);
     let entries = script.units.iter().zip(&functions);

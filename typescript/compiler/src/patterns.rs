@@ -11,7 +11,7 @@ pub(crate) struct Pattern {
 }
 
 impl Pattern {
-    fn at(steps: &[Step], flow: &Flow, first: usize) -> Option<Self> {
+    pub(crate) fn at(steps: &[Step], flow: &Flow, first: usize) -> Option<Self> {
         let op = |index: usize| steps.get(index).map(|step| step.op);
         let (mut locals, mut last) = (Vec::new(), first + 1);
         (op(first)? == Op::BeginLoop).then_some(())?;

@@ -104,11 +104,20 @@ pub(crate) struct Translator<'a> {
     pub(crate) literals: BTreeSet<Value>,
     /// The steps of other functions that have been translated in this one.
     pub(crate) inlined_steps: usize,
+    /// The same for all earlier functions of the script.
+    pub(crate) inlined_before: usize,
+    /// The places in the bytecode to which bypasses lead. Each gets an entry.
+    pub(crate) joins: BTreeSet<u32>,
     caches: BTreeMap<(Cache, Atom, Origin), u32>,
 }
 
 impl<'a> Translator<'a> {
-    pub(crate) fn new(script: &'a Script<'a>, unit: &'a Unit<'a>, additions: &'a mut Additions) -> Self {
+    pub(crate) fn new(
+        script: &'a Script<'a>,
+        unit: &'a Unit<'a>,
+        additions: &'a mut Additions,
+        inlined_before: usize,
+    ) -> Self {
         Self {
             script,
             unit,
@@ -125,6 +134,8 @@ impl<'a> Translator<'a> {
             kinds: BTreeMap::new(),
             literals: BTreeSet::new(),
             inlined_steps: 0,
+            inlined_before,
+            joins: BTreeSet::new(),
             caches: BTreeMap::new(),
         }
     }
@@ -146,7 +157,7 @@ impl<'a> Translator<'a> {
         self.fields.clear();
     }
 
-    /// Whether this translation, which commits nothing, has succeeded. Otherwise it is taken back.
+    /// Whether this translation has succeeded. Otherwise it must have committed nothing, and is taken back.
     pub(crate) fn attempt(&mut self, translate: impl FnOnce(&mut Self) -> Option<()>) -> bool {
         let (mark, first_cache) = (self.body.mark(), self.additions.mark());
         let (known, stack, slots) = (self.knowledge(), self.stack.clone(), self.slots.clone());
@@ -159,6 +170,18 @@ impl<'a> Translator<'a> {
             (self.stack, self.slots) = (stack, slots);
         }
         has_succeeded
+    }
+
+    /// Attempts a translation that ends with a jump, and comes back to this step for the code to which its failed guards lead.
+    pub(crate) fn attempt_aside(&mut self, translate: impl FnOnce(&mut Self) -> Option<()>) {
+        let (mark, known) = (self.body.mark(), self.knowledge());
+        let before = (self.index, self.stack.clone(), self.slots.clone());
+        self.attempt(|it| {
+            it.body.begin_bypass();
+            translate(it).map(|()| it.body.end_bypass(&mark))
+        });
+        self.restore(known);
+        (self.index, self.stack, self.slots) = before;
     }
 
     pub(crate) fn knowledge(&self) -> Knowledge {

@@ -34,6 +34,8 @@ const LISTS = [
   () => Object.assign([], { 0: 1, 2: 3 }),
   () => Object.assign(points(), { some: () => "own", constructor: class Own extends Array {} }),
   () => Object.freeze(points()),
+  () => /(a)(b)?/.exec("a"),
+  () => ["b"],
   () => new Float64Array([1, 2.5]),
   () => new Map(pairs()),
   () => new Map(pairs()).values(),
@@ -92,6 +94,26 @@ const USES = [
     }
     for (const [key] of list) say(key);
     for (const [, value] of list) say(value.x.y.z);
+  },
+  (list) => {
+    let [a, , b] = list;
+    say([a, b]);
+    [a, a] = list;
+    [list, b] = list;
+    return [a, b, list];
+  },
+  (list) => {
+    const sum = { x: 1 };
+    const add = (to, it) => (to.x += it);
+    for (const it of list) {
+      add(sum, it);
+      say({ before: it * 2, value: it + clamp(it, "a", list[0]), after: add(sum, 1) });
+      if (clamp(it - 1, 0, 2)) say(sum);
+    }
+    let at = 0;
+    do at++;
+    while (clamp(list[at], 0, 2));
+    return clamp(list[0], at, 2);
   },
   (list) => [0, ...list, ...list, ...list.keys()],
   (list) => list.forEach((value, key) => void say([list.delete?.(key), value])),

@@ -1,7 +1,7 @@
 //! Small functions without loops, such as those of vectors, are translated in the place of a call whose callee is known or guessed.
 //!
-//! They get no frame. If a guard fails in one, the interpreter begins before the call and makes it. So their assignments to fields wait
-//! until the last guard has passed.
+//! They get no frame. If a guard fails in one, the call is made after all. So their assignments to fields wait until the last
+//! guard has passed.
 
 use std::collections::BTreeMap;
 
@@ -32,6 +32,16 @@ const END: u32 = u32::MAX;
 /// The steps that a function takes in, for each of its own.
 const GROWTH_MAX: usize = 4;
 
+/// The steps that a whole script takes in. The second half is kept for calls in loops.
+const ALL_STEPS_MAX: usize = 50_000;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Callees {
+    /// Constants without branches, patterns or callbacks. They need no bypass.
+    Plain,
+    Any,
+}
+
 /// An assignment that waits.
 struct Assignment {
     name: Atom,
@@ -40,6 +50,7 @@ struct Assignment {
 }
 
 pub(super) struct Inlined {
+    callees: Callees,
     steps_left: usize,
     assignments: Vec<Assignment>,
     /// The outer variables of the callees that have been checked before the loop around this place, by callee and unit.
@@ -86,17 +97,12 @@ impl<'a> Activation<'a> {
 }
 
 impl<'a> Translator<'a> {
-    /// Whether it has translated this call.
-    pub(super) fn inline(&mut self, kind: CallKind, count: u16) -> bool {
-        let expand = |it: &mut Self, inlined: &mut Inlined| it.expand(kind, count, true, inlined);
-        let Some(inlined) = self
-            .callee(kind, count)
-            .and_then(|_| self.try_inlining(STEPS_MAX, expand))
-        else {
-            return false;
-        };
+    /// None, with nothing done, if the call cannot be inlined.
+    pub(super) fn inline(&mut self, kind: CallKind, count: u16, callees: Callees) -> Option<()> {
+        self.callee(kind, count)?;
+        let inlined = self.try_inlining(STEPS_MAX, callees, |it, inlined| it.expand(kind, count, true, inlined))?;
         if inlined.assignments.is_empty() {
-            return true;
+            return Some(());
         }
         let values: Vec<Value> = inlined.assignments.iter().map(|it| it.value).collect();
         let boxed: Vec<_> = values.iter().map(|value| self.boxed(*value)).collect();
@@ -107,22 +113,31 @@ impl<'a> Translator<'a> {
             self.body.emit(place.store64(0, boxed));
         }
         self.complete(spare);
-        true
+        Some(())
     }
 
-    /// None, with nothing done, if the translation fails or the function has grown enough.
+    /// None, with nothing done, if the translation fails or the function or the script would grow too much.
     pub(super) fn try_inlining(
         &mut self,
         steps_max: usize,
+        callees: Callees,
         translate: impl FnOnce(&mut Self, &mut Inlined) -> Option<()>,
     ) -> Option<Inlined> {
-        let has_room = self.inlined_steps < STEPS_MAX + GROWTH_MAX * self.unit.steps.len();
+        let all_max = if self.unit.flow.repeats[self.index] {
+            ALL_STEPS_MAX
+        } else {
+            ALL_STEPS_MAX / 2
+        };
+        let own_max = STEPS_MAX + GROWTH_MAX * self.unit.steps.len();
+        let room = own_max.min(all_max.saturating_sub(self.inlined_before));
+        let steps_max = steps_max.min(room.checked_sub(self.inlined_steps)?);
         let mut inlined = Inlined {
+            callees,
             steps_left: steps_max,
             assignments: Vec::new(),
             opened: BTreeMap::new(),
         };
-        (has_room && self.attempt(|it| translate(it, &mut inlined))).then_some(())?;
+        self.attempt(|it| translate(it, &mut inlined)).then_some(())?;
         self.inlined_steps += steps_max - inlined.steps_left;
         Some(inlined)
     }
@@ -147,6 +162,13 @@ impl<'a> Translator<'a> {
         let number = self.callee(kind, count)?;
         let unit = &self.script.units[number as usize];
         let (arguments, callee) = (self.pop_many(count.into()), self.pop().value);
+        let is_plain = matches!(callee, Value::Constant(_))
+            && unit.flow.targets.is_empty()
+            && !unit
+                .steps
+                .iter()
+                .any(|step| matches!(step.op, Op::BeginLoop | Op::Closure(_)));
+        (is_plain || inlined.callees == Callees::Any).then_some(())?;
         let outers = inlined
             .opened
             .get(&(callee, number))

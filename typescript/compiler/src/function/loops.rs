@@ -9,7 +9,7 @@ use crate::frame::local_at;
 use crate::helpers::Helper;
 use crate::layout::{UNINITIALIZED, array_loops, object, tag, tag_of, value};
 use crate::patterns::Pattern;
-use crate::translator::{Origin, Translator};
+use crate::translator::{Operand, Origin, Translator};
 use crate::values::Value;
 
 impl Translator<'_> {
@@ -74,7 +74,7 @@ impl Translator<'_> {
     }
 
     /// The index of the next element, if it is a constant.
-    pub(super) fn cursor(&self, above: usize) -> Option<u32> {
+    fn cursor(&self, above: usize) -> Option<u32> {
         self.constant(above + 1)
             .filter(|bits| tag_of(*bits) == tag::UNINITIALIZED)
             .map(|bits| bits as u32)
@@ -97,7 +97,23 @@ impl Translator<'_> {
     /// Assigns the elements of an array literal in one effect.
     pub(super) fn unpack_literal(&mut self, pattern: &Pattern) {
         self.guard_array_loops();
-        let pairs = pattern.locals.iter().zip(self.pop_many(pattern.locals.len()));
+        let elements = self.pop_many(pattern.locals.len());
+        self.fill_pattern(pattern, elements);
+    }
+
+    /// The same for a plain array that is long enough for the pattern which this step begins.
+    pub(super) fn unpack_array(&mut self) -> Option<()> {
+        let pattern = Pattern::at(&self.unit.steps, &self.unit.flow, self.index)?;
+        self.begin_pattern()?;
+        let next = |_| self.step_pattern(0).map(|()| self.pop_many(2)[0]);
+        let elements = pattern.locals.iter().map(next).collect::<Option<_>>()?;
+        self.pop_many(3);
+        self.fill_pattern(&pattern, elements);
+        Some(())
+    }
+
+    fn fill_pattern(&mut self, pattern: &Pattern, elements: Vec<Operand>) {
+        let pairs = pattern.locals.iter().zip(elements);
         let (locals, values): (Vec<u16>, Vec<Value>) =
             pairs.filter_map(|(local, it)| Some(((*local)?, it.value))).unzip();
         let mut spare = self.commit(&values);

@@ -1,11 +1,11 @@
 //! `list.some((it) => …)` and its like, whose callback only reads and computes, become a loop without a closure or a call.
 //!
-//! Nothing has happened until the loop ends, so after a failed guard in any round the interpreter makes the whole call.
+//! Nothing has happened until the loop ends, so after a failed guard in any round the whole call is made after all.
 
 use wasm_encoder::BlockType;
 use wasm_encoder::ValType::{I32, I64};
 
-use super::inlining::{Activation, Inlined};
+use super::inlining::{Activation, Callees, Inlined};
 use crate::bytecode::{CallKind, Op, Variable};
 use crate::code::{Build, Code, Register, call};
 use crate::description::Scan;
@@ -39,15 +39,10 @@ impl Site<'_> {
 }
 
 impl<'a> Translator<'a> {
-    /// Whether it has translated the call whose callback this step makes.
-    pub(super) fn inline_scan(&mut self) -> bool {
-        let Some(site) = self.scan_site(self.unit, self.index) else {
-            return false;
-        };
-        let translate = |it: &mut Self, inlined: &mut Inlined| it.scan(&site, None, inlined);
-        if self.try_inlining(STEPS_MAX, translate).is_none() {
-            return false;
-        }
+    /// Translates the call whose callback this step makes. None if it cannot.
+    pub(super) fn inline_scan(&mut self) -> Option<()> {
+        let site = self.scan_site(self.unit, self.index)?;
+        self.try_inlining(STEPS_MAX, Callees::Any, |it, inlined| it.scan(&site, None, inlined))?;
         self.index = site.last;
         if site.gathers() {
             let end = self.pop().value;
@@ -55,7 +50,7 @@ impl<'a> Translator<'a> {
             let spare = self.commit(&[]);
             self.complete_with(made, Origin::Unknown, spare);
         }
-        true
+        Some(())
     }
 
     pub(super) fn scan_site(&mut self, unit: &Unit, index: usize) -> Option<Site<'a>> {
