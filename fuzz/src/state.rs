@@ -91,6 +91,7 @@ pub(super) fn replica(input: &[u8]) {
                 let moment = (owner.seq() % 1_000 + 1, owner.at_ms() % 1_000_000 + 50);
                 let step = owner.commit(&puts, [(1, round), (2, 0)].into_iter(), moment, &mut Vec::new());
                 puts.clear();
+                puts.allow_patches();
                 // A snapshot may hold more than the limits allow.
                 if step.is_some_and(|step| gateway.follow(&step).is_err()) {
                     return assert!(owner.bytes() > rookery_state::BYTES_MAX);

@@ -8,6 +8,7 @@
 mod diff;
 mod history;
 mod put;
+mod sample;
 mod snapshot;
 
 use std::collections::BTreeMap;

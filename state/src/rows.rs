@@ -148,9 +148,8 @@ impl Decoder<'_> {
             let place = gaps.read(bits, tables[index].order.len())?;
             observer.removing(tables, index, tables[index].order[place]);
             places.push(place);
-            tables[index].reshaped = self.step;
         }
-        tables[index].remove(&places);
+        tables[index].remove(&places, self.step);
         Ok(())
     }
 
@@ -166,6 +165,7 @@ impl Decoder<'_> {
             let slot = tables[index].order[gaps.read(bits, tables[index].order.len())?];
             observer.changing(tables, index, slot);
             let table = &mut tables[index];
+            table.touch(slot, self.step);
             if self.kind == Kind::CatchUp {
                 read_whole(bits, schema, table, slot)?;
                 continue;
@@ -216,6 +216,7 @@ impl Decoder<'_> {
             let slot = slot.ok_or(Damaged("it adds a row that is there"))?;
             read_whole(bits, schema, table, slot)?;
             table.reshaped = self.step;
+            table.touch(slot, self.step);
             observer.added(tables, index, slot);
         }
         Ok(())

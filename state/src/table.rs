@@ -84,8 +84,6 @@ pub(crate) struct Row {
     pub(crate) id: u64,
     pub(crate) key: Key,
     pub(crate) parent: RowRef,
-    /// The position in the list.
-    pub(crate) place: u32,
     /// The last step that changed it; 0 if none has.
     pub(crate) changed: u64,
     /// Where that step has its change: the smooth columns, the other columns, and the end.
@@ -102,6 +100,11 @@ pub(crate) struct Table {
     pub(crate) reshaped: u64,
     /// On the owner: how many rows the last changed put has added. They are the last of the list.
     pub(crate) added: usize,
+    /// The slots whose rows came, went or changed in the second of these steps, and in none after the first.
+    touched: Vec<Slot>,
+    touched_in: (u64, u64),
+    /// By slot: the position in the list. A removal changes many, so they lie side by side.
+    places: Vec<u32>,
     words: Vec<u32>,
     /// The movement of each smooth column in the step that last changed the row.
     movements: Vec<i32>,
@@ -142,6 +145,12 @@ impl Table {
         &self.rows[slot as usize]
     }
 
+    /// The position of a row in the list.
+    #[inline]
+    pub(crate) fn place(&self, slot: Slot) -> u32 {
+        self.places[slot as usize]
+    }
+
     pub(crate) fn row_ref(&self, slot: Slot) -> RowRef {
         let id = self.row(slot).id;
         RowRef { slot, id }
@@ -172,6 +181,26 @@ impl Table {
     pub(crate) fn numbers_mut(&mut self, slot: Slot) -> (&mut [u32], &mut [i32]) {
         let (words, movements) = (self.span(0, slot), self.span(1, slot));
         (&mut self.words[words], &mut self.movements[movements])
+    }
+
+    /// Notes that the row in a slot comes, goes or changes in this step.
+    #[inline]
+    pub(crate) fn touch(&mut self, slot: Slot, step: u64) {
+        if self.touched_in.1 != step {
+            self.touched.clear();
+            self.touched_in = (self.touched_in.1, step);
+        }
+        self.touched.push(slot);
+    }
+
+    /// The slots that were touched after a step, some perhaps twice. None if they are no longer known, or it is quicker to look at all.
+    pub(crate) fn few_touched_after(&self, step: u64) -> Option<&[Slot]> {
+        let touched = if self.touched_in.1 > step {
+            &self.touched[..]
+        } else {
+            &[]
+        };
+        (self.touched_in.0 <= step && touched.len() <= self.order.len() / 4).then_some(touched)
     }
 
     pub(crate) fn set_blob(&mut self, slot: Slot, blob: usize, bytes: &[u8]) {
@@ -206,18 +235,20 @@ impl Table {
             id: self.last_id,
             key,
             parent,
-            place: self.order.len() as u32,
             changed: 0,
             bits: [0; 3],
         };
+        let place = self.order.len() as u32;
         self.order.push(slot);
         if self.free.pop().is_some() {
             self.rows[slot as usize] = row;
+            self.places[slot as usize] = place;
             let (words, movements) = self.numbers_mut(slot);
             words.fill(0);
             movements.fill(0);
         } else {
             self.rows.push(row);
+            self.places.push(place);
             self.words.resize(self.span(0, slot).end, 0);
             self.movements.resize(self.span(1, slot).end, 0);
             self.blobs.resize(self.span(2, slot).end, Blob::default());
@@ -226,10 +257,11 @@ impl Table {
     }
 
     /// Removes the rows at these ascending positions of the list.
-    pub(crate) fn remove(&mut self, places: &[usize]) {
-        let Some(first) = places.first() else { return };
+    pub(crate) fn remove(&mut self, places: &[usize], step: u64) {
         for place in places {
             let slot = self.order[*place];
+            self.touch(slot, step);
+            self.reshaped = step;
             (0..self.widths[2]).for_each(|blob| self.set_blob(slot, blob, &[]));
             let row = &mut self.rows[slot as usize];
             row.id = 0;
@@ -238,9 +270,14 @@ impl Table {
             self.by_key.remove(&(row.parent.id, key));
             self.free.push(slot);
         }
-        self.order.retain(|slot| self.rows[*slot as usize].id != 0);
-        for (place, slot) in self.order.iter().enumerate().skip(*first) {
-            self.rows[*slot as usize].place = place as u32;
+        for (before, place) in places.iter().enumerate() {
+            let end = places.get(before + 1).copied().unwrap_or(self.order.len());
+            self.order.copy_within(place + 1..end, place - before);
+        }
+        self.order.truncate(self.order.len() - places.len());
+        let first = places.first().copied().unwrap_or(self.order.len());
+        for (place, slot) in (first as u32..).zip(&self.order[first..]) {
+            self.places[*slot as usize] = place;
         }
     }
 }

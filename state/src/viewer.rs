@@ -182,7 +182,7 @@ impl Viewer {
         for slot in sight.new_rows() {
             write_added(out, schema, table, *slot, |parent, slot| {
                 match replica.schema.tables()[parent].is_public {
-                    true => replica.tables[parent].row(slot).place,
+                    true => replica.tables[parent].place(slot),
                     false => sight.place(parent, slot),
                 }
             });

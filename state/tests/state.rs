@@ -4,6 +4,7 @@ mod state {
     pub(crate) mod faults;
     pub(crate) mod golden;
     pub(crate) mod past;
+    pub(crate) mod patches;
     pub(crate) mod schemas;
     pub(crate) mod simulation;
     pub(crate) mod world;

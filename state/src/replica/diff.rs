@@ -23,6 +23,7 @@ pub(super) struct Differ {
     pass: u64,
     /// The changes of one table, in the order in which its rows were put.
     changes: Writer,
+    changed: Vec<Slot>,
     spare_slots: Vec<Slot>,
     last_step_bytes: usize,
 }
@@ -34,7 +35,7 @@ struct Memory {
     slots: Vec<Slot>,
     /// By slot: the last pass that had the row, and its position in `slots`.
     seen: Vec<(u64, u32)>,
-    /// The last pass in which the table was put.
+    /// The last pass in which the table was put whole.
     put_in: u64,
     /// The kinds of faults that were found, and those that were reported, as bits.
     found: u32,
@@ -66,7 +67,8 @@ struct NewRow<'a> {
 #[derive(Default)]
 struct Comparison<'a> {
     kept: usize,
-    changed: usize,
+    /// The positions in the list of the rows that are named after the last one.
+    named: Vec<usize>,
     new: Vec<NewRow<'a>>,
     /// The bytes after the last row; empty if rows were left unread.
     rest: &'a [u8],
@@ -80,7 +82,10 @@ struct TableDiff<'a> {
     /// The parent table unless it is the root, and the slots of its rows as they were put.
     parent: Option<(&'a Table, &'a [Slot])>,
     changes: &'a mut Writer,
+    changed: &'a mut Vec<Slot>,
     takes_renewals: bool,
+    /// Rows that were not put stay, unless they are named.
+    is_patch: bool,
     pass: u64,
     step: u64,
 }
@@ -122,11 +127,16 @@ impl Differ {
                 memory: &mut memories[0],
                 parent: (schema.nested_in()).map(|parent| (&above[parent], &memories_above[parent].slots[..])),
                 changes: &mut self.changes,
+                changed: &mut self.changed,
+                is_patch: puts.is_patch(index, schema),
                 takes_renewals: schema.key.is_of_map() && !puts.ignores_renewals,
                 pass: self.pass,
                 step,
             };
-            match puts.get(index).filter(|_| diff.memory.put_in == self.pass) {
+            match puts
+                .get(index)
+                .filter(|_| diff.is_patch || diff.memory.put_in == self.pass)
+            {
                 Some(bytes) => diff.take(bytes, &mut room, &mut self.spare_slots, out),
                 None => diff.drop_orphans(out),
             }
@@ -140,7 +150,7 @@ impl Differ {
         tables.iter().any(|table| table.changed == step)
     }
 
-    /// Marks the tables that are put, and returns what the others leave them of the limits.
+    /// Marks the tables that are put whole, and returns what the others leave them of the limits.
     fn begin(&mut self, schema: &Schema, tables: &[Table], puts: &Puts) -> Room {
         if puts.iter().any(|(table, _)| table >= tables.len()) {
             self.memories[0].note(FaultKind::UnknownTable);
@@ -148,7 +158,7 @@ impl Differ {
         let (mut rows, mut bytes) = (ROWS_MAX, BYTES_MAX);
         for (index, (schema, table)) in schema.tables().iter().zip(tables).enumerate() {
             let has_parent = (schema.nested_in()).is_none_or(|parent| self.memories[parent].put_in == self.pass);
-            match puts.get(index) {
+            match puts.get(index).filter(|_| !puts.is_patch(index, schema)) {
                 Some(_) if has_parent => self.memories[index].put_in = self.pass,
                 put => {
                     if put.is_some() {
@@ -208,11 +218,8 @@ impl<'a> TableDiff<'a> {
 
     fn remove(&mut self, places: &[usize], out: &mut Writer) {
         write_removed(out, places);
-        self.table.remove(places);
+        self.table.remove(places, self.step);
         self.table.changed = self.step;
-        if !places.is_empty() {
-            self.table.reshaped = self.step;
-        }
     }
 
     /// Makes the table hold the rows that were put.
@@ -222,13 +229,18 @@ impl<'a> TableDiff<'a> {
         std::mem::swap(spare_slots, &mut self.memory.slots);
         self.memory.seen.resize(self.table.rows.len(), (0, 0));
         self.changes.clear();
+        self.changed.clear();
         let mut comparison = self.compare(&mut rows, spare_slots, room);
-        if self.takes_renewals && !comparison.rest.is_empty() {
+        if (self.takes_renewals || self.is_patch) && !comparison.rest.is_empty() {
             self.renew(bytes, &mut comparison);
         }
-        let Comparison { kept, changed, new, .. } = comparison;
+        let Comparison { kept, named, new, .. } = comparison;
         let mut removed = Vec::new();
-        if kept < self.table.order.len() {
+        if self.is_patch {
+            removed = named;
+            removed.sort_unstable();
+            removed.dedup();
+        } else if kept < self.table.order.len() {
             match self.schema.parent {
                 Some(_) => removed = self.places(|slot| self.memory.seen[slot as usize].0 != self.pass),
                 // The root keeps its row.
@@ -240,11 +252,11 @@ impl<'a> TableDiff<'a> {
                 }
             }
         }
-        let is_changed = !removed.is_empty() || changed > 0 || !new.is_empty();
+        let is_changed = !removed.is_empty() || !self.changed.is_empty() || !new.is_empty();
         out.bit(is_changed);
         if is_changed {
             self.remove(&removed, out);
-            self.write_changed(changed, out);
+            self.write_changed(out);
             self.add(new, &mut rows, out);
         }
     }
@@ -300,7 +312,6 @@ impl<'a> TableDiff<'a> {
                 }
                 if self.differs(slot, rows) {
                     self.change(slot, rows);
-                    comparison.changed += 1;
                 }
             }
         }
@@ -316,6 +327,7 @@ impl<'a> TableDiff<'a> {
             let Some(()) = keys.read_key(keys.rest()) else { break };
             let parent = self.parent_of(&keys);
             let slot = parent.and_then(|parent| self.table.find(parent.id, &keys.key()));
+            (comparison.named).extend(slot.map(|slot| self.table.place(slot) as usize));
             if let Some(slot) = slot.filter(|slot| self.memory.seen[*slot as usize].0 == self.pass) {
                 renewed.push((std::mem::take(&mut self.memory.seen[slot as usize]).1 as usize, slot));
             }
@@ -328,7 +340,6 @@ impl<'a> TableDiff<'a> {
             }
             let row = self.table.row(slot);
             comparison.kept -= 1;
-            comparison.changed -= usize::from(row.changed == self.step);
             comparison.new.push(NewRow {
                 parent: row.parent,
                 key: row.key.clone(),
@@ -397,16 +408,20 @@ impl<'a> TableDiff<'a> {
                 }
             }
         }
+        self.changed.push(slot);
+        table.touch(slot, self.step);
         let row = &mut table.rows[slot as usize];
         (row.changed, row.bits) = (self.step, [start, middle, out.len() as u32]);
     }
 
-    fn write_changed(&mut self, count: usize, out: &mut Writer) {
-        out.count(count);
+    fn write_changed(&mut self, out: &mut Writer) {
+        self.changed.retain(|slot| self.table.row(*slot).id != 0);
+        self.changed.sort_unstable_by_key(|slot| self.table.place(*slot));
+        out.count(self.changed.len());
         let (changes, mut gaps) = (self.changes.finish(), Gaps::default());
-        let rows = self.table.order.iter().map(|slot| self.table.row(*slot));
-        for row in rows.filter(|row| row.changed == self.step).take(count) {
-            gaps.write(out, row.place as usize);
+        for slot in self.changed.iter() {
+            let row = self.table.row(*slot);
+            gaps.write(out, self.table.place(*slot) as usize);
             out.copy(changes, row.bits[0] as usize..row.bits[2] as usize);
         }
     }
@@ -432,10 +447,11 @@ impl<'a> TableDiff<'a> {
                 self.table.set_blob(slot, blob, bytes);
             }
             self.table.reshaped = self.step;
+            self.table.touch(slot, self.step);
             self.memory.seen.resize(self.table.rows.len(), (0, 0));
             self.memory.seen[slot as usize] = (self.pass, row.position as u32);
             self.memory.slots[row.position] = slot;
-            let place_of = |_, slot| self.parent.map_or(0, |(parents, _)| parents.row(slot).place);
+            let place_of = |_, slot| self.parent.map_or(0, |(parents, _)| parents.place(slot));
             write_added(out, self.schema, self.table, slot, place_of);
         }
     }

@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::Replica;
+use super::sample::{Age, Sample};
 use crate::bits::{Damaged, Reader, Writer};
 use crate::rows::{read_key, write_key};
 use crate::schema::{KeyKind, TableSchema};
@@ -18,6 +19,9 @@ const SAMPLES_MAX: usize = 512;
 /// The most keys and words in the samples of all tables. 10,000 rows with three smooth fields fit for a second at 20 Hz.
 const WORDS_MAX: usize = 1 << 20;
 
+/// The most keys of [`Replica::past_of_many`].
+const KEYS_MAX: usize = 64;
+
 /// How long a tick counts in a match without ticks.
 const TICK_MS_WITHOUT_TICKS: f64 = 50.0;
 
@@ -28,87 +32,9 @@ pub(super) struct History {
     words: usize,
 }
 
-#[derive(Debug, Clone)]
-struct Sample {
-    at_ms: u64,
-    /// Sorted, and shared with the sample before unless a row came or went.
-    keys: Arc<[Key]>,
-    words: Arc<[u32]>,
-    ages: Arc<[Age]>,
-}
-
-/// The milliseconds from a row's last change to a sample, up to [`Age::MAX`], or [`Age::NEW`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Age(u16);
-
-impl Age {
-    /// The sample's step has added the row.
-    const NEW: Age = Age(u16::MAX);
-    const CHANGED: Age = Age(0);
-    /// Longer than one and a half of the longest ticks.
-    const MAX: u16 = 2_000;
-
-    fn ms(self) -> u16 {
-        if self == Self::NEW { 0 } else { self.0 }
-    }
-
-    fn later(self, by_ms: u64) -> Age {
-        Age(by_ms.saturating_add(self.ms().into()).min(Self::MAX.into()) as u16)
-    }
-}
-
-impl Sample {
-    fn size(&self) -> usize {
-        self.keys.len() + self.words.len()
-    }
-
-    fn row(&self, key: &Key) -> Option<&[u32]> {
-        Some(self.words_at(self.keys.binary_search(key).ok()?))
-    }
-
-    fn words_at(&self, index: usize) -> &[u32] {
-        let width = self.words.len() / self.keys.len();
-        &self.words[index * width..][..width]
-    }
-
-    /// Where this sample has the key that is at an index of other keys.
-    fn find(&self, keys: &Arc<[Key]>, index: usize) -> Option<usize> {
-        match Arc::ptr_eq(&self.keys, keys) {
-            true => Some(index),
-            false => self.keys.binary_search(&keys[index]).ok(),
-        }
-    }
-
-    /// The age that a row has at a later time if it does not change.
-    fn age_at(&self, keys: &Arc<[Key]>, index: usize, at_ms: u64) -> Option<Age> {
-        Some(self.ages[self.find(keys, index)?].later(at_ms.saturating_sub(self.at_ms)))
-    }
-}
-
 impl History {
     fn record(&mut self, schema: &TableSchema, table: &Table, at_ms: u64, words_max: usize) {
-        let keys = match self.samples.back() {
-            Some(last) if table.reshaped != table.changed => Arc::clone(&last.keys),
-            _ => table.children(0).map(|slot| table.row(slot).key.clone()).collect(),
-        };
-        let mut words = Vec::with_capacity(keys.len() * schema.layout.smooth.len());
-        let (mut ages, before) = (Vec::with_capacity(keys.len()), self.samples.back());
-        let new_from = table.order.len().saturating_sub(table.added);
-        for (index, slot) in table.children(0).enumerate() {
-            words.extend(schema.layout.smooth.iter().map(|smooth| table.words(slot)[smooth.word]));
-            ages.push(match table.row(slot) {
-                row if row.place as usize >= new_from => Age::NEW,
-                row if row.changed == table.changed => Age::CHANGED,
-                _ => (before.and_then(|before| before.age_at(&keys, index, at_ms))).unwrap_or(Age::NEW),
-            });
-        }
-        let (words, ages) = (words.into(), ages.into());
-        self.push(Sample {
-            at_ms,
-            keys,
-            words,
-            ages,
-        });
+        self.push(Sample::of(schema, table, at_ms, self.samples.back()));
         while let Some(second) = self.samples.get(1)
             && (second.at_ms + u64::from(schema.history_ms) <= at_ms
                 || self.samples.len() > SAMPLES_MAX
@@ -134,8 +60,9 @@ impl History {
                 out.count(sample.keys.len());
                 sample.keys.iter().for_each(|key| write_key(out, kind, key));
             }
-            for (index, word) in sample.words.iter().enumerate() {
-                out.number(word.wrapping_sub(same.map_or(0, |before| before.words[index])) as i32);
+            let mut earlier = same.into_iter().flat_map(Sample::words);
+            for word in sample.words() {
+                out.number(word.wrapping_sub(earlier.next().unwrap_or(0)) as i32);
             }
             before = Some(sample);
         }
@@ -155,19 +82,12 @@ impl History {
                     .map(|_| read_key(bits, schema.key))
                     .collect::<Result<_, _>>()?,
             };
-            let words = (0..keys.len() * schema.layout.smooth.len()).map(|index| {
-                let before = same.map_or(0, |before| before.words[index]);
-                bits.number().map(|number| before.wrapping_add_signed(number))
-            });
-            let (words, ages) = (words.collect::<Result<_, _>>()?, Arc::default());
-            let mut sample = Sample {
-                at_ms,
-                keys,
-                words,
-                ages,
-            };
-            sample.ages = ages_by_words(history.samples.back(), &sample);
-            history.push(sample);
+            let mut earlier = same.into_iter().flat_map(Sample::words);
+            let words = (0..keys.len() * schema.layout.smooth.len()).map(|_| bits.number());
+            let words = words.map(move |number| Ok(earlier.next().unwrap_or(0).wrapping_add_signed(number?)));
+            let words = words.collect::<Result<Vec<u32>, Damaged>>()?;
+            let ages = ages_by_words(history.samples.back(), at_ms, &keys, &words);
+            history.push(Sample::new(at_ms, keys, &words, &ages));
         }
         Ok(history)
     }
@@ -175,8 +95,8 @@ impl History {
     /// Writes the ages: those of the first sample as numbers, and the others as what has happened to each row.
     pub(super) fn write_ages(&self, out: &mut Writer) {
         for (number, sample) in self.samples.iter().enumerate() {
-            for age in sample.ages.iter() {
-                out.count(match *age {
+            for index in 0..sample.keys.len() {
+                out.count(match sample.age(index) {
                     Age::NEW => 2,
                     Age::CHANGED => 0,
                     Age(ms) if number == 0 => 2 + usize::from(ms),
@@ -191,12 +111,13 @@ impl History {
         for sample in &mut self.samples {
             let ages = (0..sample.keys.len()).map(|index| match bits.count()? {
                 0 => Ok(Age::CHANGED),
-                1 => (before.and_then(|before| before.age_at(&sample.keys, index, sample.at_ms)))
+                1 => (before.and_then(|before| Some(before.age_at(before.find(&sample.keys, index)?, sample.at_ms))))
                     .ok_or(Damaged("a row rests that was not there")),
                 2 => Ok(Age::NEW),
                 more => Ok(Age::CHANGED.later(more as u64 - 2)),
             });
-            sample.ages = ages.collect::<Result<_, _>>()?;
+            let (ages, words) = (ages.collect::<Result<Vec<_>, _>>()?, Vec::from_iter(sample.words()));
+            *sample = Sample::new(sample.at_ms, Arc::clone(&sample.keys), &words, &ages);
             before = Some(sample);
         }
         Ok(())
@@ -208,13 +129,13 @@ impl History {
         let index = before.keys.binary_search(key).ok()?;
         let mut change = None;
         for later in self.samples.range(shown + 1..) {
-            match later.find(&before.keys, index).map(|at| (later.ages[at], at)) {
+            match later.find(&before.keys, index).map(|at| (later.age(at), at)) {
                 Some((Age::NEW, _)) => return None,
-                Some((Age::CHANGED, at)) => change = change.or(Some((later.at_ms, later.words_at(at)))),
+                Some((Age::CHANGED, at)) => change = change.or_else(|| Some((later.at_ms, later.words_at(at)))),
                 Some(_) | None => {}
             }
         }
-        let since_ms = before.at_ms.saturating_sub(before.ages[index].ms().into());
+        let since_ms = before.at_ms.saturating_sub(before.age(index).ms().into());
         Some(way((since_ms, before.words_at(index)), change, at_ms, tick_ms))
     }
 
@@ -240,17 +161,15 @@ fn way<'a>((from_ms, from): (u64, &'a [u32]), next: Option<(u64, &'a [u32])>, at
 }
 
 /// The ages as far as the smooth fields tell them. A node of 0.2.0 writes none.
-fn ages_by_words(before: Option<&Sample>, sample: &Sample) -> Arc<[Age]> {
+fn ages_by_words(before: Option<&Sample>, at_ms: u64, keys: &Arc<[Key]>, words: &[u32]) -> Vec<Age> {
     let age = |index| {
-        let (before, at) = (before?, before?.find(&sample.keys, index)?);
-        Some(match before.words_at(at) == sample.words_at(index) {
-            true => before.ages[at].later(sample.at_ms.saturating_sub(before.at_ms)),
+        let (before, at, width) = (before?, before?.find(keys, index)?, words.len() / keys.len());
+        Some(match *before.words_at(at) == words[index * width..][..width] {
+            true => before.age_at(at, at_ms),
             false => Age::CHANGED,
         })
     };
-    (0..sample.keys.len())
-        .map(|index| age(index).unwrap_or(Age::NEW))
-        .collect()
+    (0..keys.len()).map(|index| age(index).unwrap_or(Age::NEW)).collect()
 }
 
 impl Replica {
@@ -267,12 +186,24 @@ impl Replica {
     /// On the owner: the smooth fields of a row as clients show them for a match time, or for the oldest time that is kept. Empty if the
     /// row did not exist then, even if an earlier one had its key. The key is a word, or a text.
     pub fn past(&self, table: usize, key: &[u8], at_ms: f64, tick_hz: u32) -> Vec<f64> {
-        (self.blended((table, key), at_ms, tick_hz, History::by_row)).unwrap_or_default()
+        (self.blended((table, key), at_ms, tick_hz, History::by_row)).map_or_else(Vec::new, Vec::from_iter)
+    }
+
+    /// The results of [`Replica::past`] for up to 64 keys that are words, one after the other. A row that did not exist has one NaN.
+    pub fn past_of_many(&self, table: usize, keys: &[u8], at_ms: f64, tick_hz: u32) -> Vec<f64> {
+        let mut all = Vec::with_capacity(4 * KEYS_MAX);
+        for key in keys.chunks(4).take(KEYS_MAX) {
+            match self.blended((table, key), at_ms, tick_hz, History::by_row) {
+                Some(values) => all.extend(values),
+                None => all.push(f64::NAN),
+            }
+        }
+        all
     }
 
     /// The result of [`Replica::past`] on a node of 0.2.0, which knows rows by their keys and blends between the changes of their table.
     pub fn past_by_table(&self, table: usize, key: &[u8], at_ms: f64, tick_hz: u32) -> Vec<f64> {
-        (self.blended((table, key), at_ms, tick_hz, History::by_table)).unwrap_or_default()
+        (self.blended((table, key), at_ms, tick_hz, History::by_table)).map_or_else(Vec::new, Vec::from_iter)
     }
 
     fn blended(
@@ -281,7 +212,7 @@ impl Replica {
         at_ms: f64,
         tick_hz: u32,
         way_of: impl for<'a> Fn(&'a History, usize, &Key, f64, f64) -> Option<Way<'a>>,
-    ) -> Option<Vec<f64>> {
+    ) -> Option<impl Iterator<Item = f64>> {
         let (schema, history) = (self.schema.tables().get(table)?, &self.histories[table]);
         let key = match schema.key {
             KeyKind::Text => Key::text(key),
@@ -296,7 +227,6 @@ impl Replica {
         let (from, to, share) = way_of(history, next.saturating_sub(1), &key, at_ms, tick_ms)?;
         let fields = schema.fields.iter().filter(|field| field.is_smooth);
         let values = fields.zip(from.iter().zip(to));
-        let blend = values.map(|(field, (from, to))| field.blend(field.kind.read(*from), field.kind.read(*to), share));
-        Some(blend.collect())
+        Some(values.map(move |(field, (from, to))| field.blend(field.kind.read(*from), field.kind.read(*to), share)))
     }
 }

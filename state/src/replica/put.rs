@@ -8,11 +8,17 @@ use crate::schema::{Column, FieldKind, KeyKind, TABLES_MAX, TableSchema};
 use crate::table::Key;
 use crate::{BYTES_MAX, KEY_BYTES_MAX, ROWS_MAX};
 
+/// In the count of a table's rows: they are a patch.
+const PATCH: u32 = 1 << 31;
+
 /// The tables that one call has put.
 #[derive(Debug, Clone, Default)]
 pub struct Puts {
     tables: Vec<Option<Vec<u8>>>,
     pub(super) ignores_renewals: bool,
+    takes_patches: bool,
+    /// A bit for each table whose rows are a patch.
+    patches: u128,
 }
 
 impl Puts {
@@ -28,7 +34,24 @@ impl Puts {
         if rows.len() > room {
             rows = rows[..room].to_vec();
         }
+        self.patches &= !(1 << table);
+        if let Some(count) = rows.first_chunk_mut().filter(|_| self.takes_patches) {
+            let word = u32::from_le_bytes(*count);
+            self.patches |= u128::from(word & PATCH != 0) << table;
+            *count = (word & !PATCH).to_le_bytes();
+        }
         self.tables[table] = Some(rows);
+    }
+
+    /// Lets the call put patches, and returns whether it may. It may not after an earlier call of its event has put rows, since those
+    /// would be replaced.
+    pub fn allow_patches(&mut self) -> bool {
+        self.takes_patches = self.is_empty();
+        self.takes_patches
+    }
+
+    pub(super) fn is_patch(&self, table: usize, schema: &TableSchema) -> bool {
+        self.patches >> table & 1 == 1 && schema.parent == Some(0) && schema.key.is_of_map()
     }
 
     pub fn is_empty(&self) -> bool {
@@ -48,7 +71,7 @@ impl Puts {
 
     pub fn clear(&mut self) {
         self.tables.clear();
-        self.ignores_renewals = false;
+        (self.ignores_renewals, self.takes_patches, self.patches) = (false, false, 0);
     }
 
     /// The tables that were put, in their order.

@@ -52,7 +52,7 @@ impl Replica {
             out.bit(true);
             [0, 0, table.order.len()].into_iter().for_each(|count| out.count(count));
             for slot in &table.order {
-                let place_of = |parent: usize, slot| self.tables[parent].row(slot).place;
+                let place_of = |parent: usize, slot| self.tables[parent].place(slot);
                 write_added(&mut out, schema, table, *slot, place_of);
             }
         }

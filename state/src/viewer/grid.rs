@@ -1,61 +1,95 @@
 //! Finds the rows near a point. The rows are sorted into horizontal strips, and within a strip from left to right.
 
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+
 use crate::schema::{Near, TableSchema};
 use crate::table::{Slot, Table};
 
+/// To measure so many points is quicker than to search among them.
+const SCANNED_MAX: usize = 16;
+
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Point {
-    strip: i64,
     pub(super) x: f64,
     pub(super) y: f64,
     pub(super) slot: Slot,
 }
 
+impl Point {
+    fn of(schema: &TableSchema, near: &Near, table: &Table, slot: Slot) -> Option<Point> {
+        let (x, y) = position(schema, (near.x, near.y), table, slot)?;
+        (table.row(slot).id != 0).then_some(Point { x, y, slot })
+    }
+
+    fn order(&self, other: &Point) -> Ordering {
+        self.x.total_cmp(&other.x).then(self.slot.cmp(&other.slot))
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Grid {
-    points: Vec<Point>,
-    /// Each strip that has points, and where they begin.
-    strips: Vec<(i64, usize)>,
+    /// No strip is empty.
+    strips: BTreeMap<i64, Vec<Point>>,
+    by_slot: Vec<Option<Point>>,
     height: f64,
 }
 
 impl Grid {
     pub(super) fn build(&mut self, schema: &TableSchema, near: &Near, table: &Table) {
         self.height = near.radius / 2.0;
-        self.points.clear();
-        for slot in table.order.iter().copied() {
-            if let Some((x, y)) = position(schema, (near.x, near.y), table, slot) {
-                let strip = self.strip_of(y);
-                self.points.push(Point { strip, x, y, slot });
+        self.strips.values_mut().for_each(Vec::clear);
+        self.by_slot.clear();
+        self.by_slot.resize(table.rows.len(), None);
+        for point in (table.order.iter()).filter_map(|slot| Point::of(schema, near, table, *slot)) {
+            self.by_slot[point.slot as usize] = Some(point);
+            self.strips.entry(self.strip_of(point.y)).or_default().push(point);
+        }
+        self.strips.retain(|_, points| {
+            points.sort_unstable_by(Point::order);
+            points.shrink_to(4 * points.len());
+            !points.is_empty()
+        });
+    }
+
+    /// Follows the rows that came, went or changed in these slots.
+    pub(super) fn update(&mut self, schema: &TableSchema, near: &Near, table: &Table, slots: &[Slot]) {
+        let place = |points: &[Point], point: &Point| points.partition_point(|other| other.order(point).is_lt());
+        self.by_slot.resize(table.rows.len(), None);
+        for slot in slots {
+            let point = Point::of(schema, near, table, *slot);
+            if let Some(old) = std::mem::replace(&mut self.by_slot[*slot as usize], point) {
+                let strip = self.strip_of(old.y);
+                let points = self.strips.get_mut(&strip).expect("each point is in its strip");
+                points.remove(place(points, &old));
+                points.shrink_to(4 * points.len());
+                if points.is_empty() {
+                    self.strips.remove(&strip);
+                }
+            }
+            if let Some(point) = point {
+                let points = self.strips.entry(self.strip_of(point.y)).or_default();
+                points.insert(place(points, &point), point);
             }
         }
-        (self.points).sort_unstable_by(|a, b| a.strip.cmp(&b.strip).then(a.x.total_cmp(&b.x)));
-        self.strips.clear();
-        self.strips.extend(self.points.iter().map(|point| point.strip).zip(0..));
-        self.strips.dedup_by_key(|(strip, _)| *strip);
     }
 
     fn strip_of(&self, y: f64) -> i64 {
         (y / self.height).floor() as i64
     }
 
-    /// Visits at least the points that are within this distance.
+    /// Runs of points, among which are all that are within this distance.
     #[inline]
-    pub(super) fn around(&self, (x, y): (f64, f64), reach: f64, mut visit: impl FnMut(&Point)) {
-        let (lowest, highest) = (self.strip_of(y - reach), self.strip_of(y + reach));
-        let first = self.strips.partition_point(|(strip, _)| *strip < lowest);
-        for (index, (_, start)) in (first..)
-            .zip(&self.strips[first..])
-            .take_while(|(_, strip)| strip.0 <= highest)
-        {
-            let end = self.strips.get(index + 1).map_or(self.points.len(), |next| next.1);
-            let points = &self.points[*start..end];
+    pub(super) fn around(&self, (x, y): (f64, f64), reach: f64) -> impl Iterator<Item = &[Point]> {
+        let highest = self.strip_of(y + reach);
+        let strips = self.strips.range(self.strip_of(y - reach)..);
+        (strips.take_while(move |(strip, _)| **strip <= highest)).map(move |(_, points)| {
+            if points.len() <= SCANNED_MAX {
+                return &points[..];
+            }
             let points = &points[points.partition_point(|point| point.x < x - reach)..];
-            points
-                .iter()
-                .take_while(|point| point.x <= x + reach)
-                .for_each(&mut visit);
-        }
+            &points[..points.partition_point(|point| point.x <= x + reach)]
+        })
     }
 }
 

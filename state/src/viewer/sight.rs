@@ -1,7 +1,7 @@
-//! Who sees what: the rules of docs/reference/state-tables.md. Visibility is computed anew for each frame, from indexes that are built once a step and
+//! Who sees what: the rules of docs/reference/state-tables.md. Visibility is computed anew for each frame, from indexes that are brought up to date once a step and
 //! shared by all viewers, so a frame costs as much as the rows that its seat sees.
 
-use super::grid::{Grid, Point, position};
+use super::grid::{Grid, position};
 use crate::Seat;
 use crate::bits::Writer;
 use crate::replica::Replica;
@@ -11,6 +11,9 @@ use crate::table::{Key, RowRef, Slot};
 /// A row that a seat sees stays until it is so many times the radius away, or so many times as far as one that `max` would leave out.
 /// Otherwise one on the edge would come and go with each step.
 const LEAVES_AT: f64 = 1.1;
+
+/// An index is built anew when more rows have changed, since each change may move all rows of the index.
+const UPDATES_MAX: usize = 256;
 
 /// The most groups of a viewer that count.
 const GROUPS_MAX: usize = 64;
@@ -35,6 +38,8 @@ struct TableSight {
     grid: Grid,
     /// The rows with their owners or groups, sorted by these.
     labelled: Vec<(Key, Slot)>,
+    /// By slot: the label that it has in `labelled`.
+    labels: Vec<Option<Key>>,
     /// The last look at this table, and the rows that it found.
     look: u64,
     visible: Vec<Slot>,
@@ -115,8 +120,9 @@ impl Sight {
         own.look = self.looks;
         own.visible.clear();
         own.marks.resize(table.rows.len(), Mark::default());
+        let (marks, look) = (&mut own.marks[..], own.look);
         for row in held.iter().filter(|row| table.has(**row)) {
-            own.marks[row.slot as usize].held = own.look;
+            marks[row.slot as usize].held = look;
         }
         let parent = (schema.nested_in()).filter(|parent| !replica.schema.tables()[*parent].is_public);
         match (&schema.rule, parent) {
@@ -145,7 +151,10 @@ impl Sight {
             (Rule::Near(near), _) => own.add_near(replica, index, near, eye, &mut self.near),
         }
         self.work += held.len() + own.visible.len() + std::mem::take(&mut own.visited);
-        let (marks, look) = (&mut own.marks, own.look);
+        let marks = &mut own.marks[..];
+        if parent.is_none() && !matches!(schema.rule, Rule::Group(_)) {
+            return own.visible.iter().for_each(|slot| marks[*slot as usize].visible = look);
+        }
         own.visible.retain(|slot| {
             let has_parent = parent.is_none_or(|parent| above[parent].sees(table.row(*slot).parent.slot));
             // A viewer may name a group twice.
@@ -160,7 +169,7 @@ impl Sight {
         self.tables[table].sees(slot)
     }
 
-    /// Finds the visible rows that the client lacks, gives them the positions from `place` on, and returns their number.
+    /// Finds the visible rows that the client lacks, gives them the positions after the `place` rows that it keeps, and returns their number.
     pub(super) fn take_new(&mut self, replica: &Replica, index: usize, place: usize) -> usize {
         let (schema, table, own) = (
             &replica.schema.tables()[index],
@@ -168,12 +177,16 @@ impl Sight {
             &self.tables[index],
         );
         self.new_rows.clear();
+        // The client keeps visible rows only.
+        if own.visible.len() == place {
+            return 0;
+        }
         let is_new = |slot: &&Slot| own.marks[**slot as usize].held != own.look;
         self.new_rows.extend(own.visible.iter().filter(is_new));
         // The order of a table that is not public tells when its rows were made, which the seat may not have seen.
         if !schema.is_public {
             let parent_place = |slot: Slot| match schema.nested_in() {
-                Some(parent) if replica.schema.tables()[parent].is_public => replica.tables[parent].row(slot).place,
+                Some(parent) if replica.schema.tables()[parent].is_public => replica.tables[parent].place(slot),
                 Some(parent) => self.tables[parent].marks[slot as usize].place,
                 None => 0,
             };
@@ -203,19 +216,46 @@ impl TableSight {
         self.marks[slot as usize].visible == self.look
     }
 
-    /// Whether the index is older than a change of these tables. It counts as new afterwards.
-    fn is_stale(&mut self, replica: &Replica, tables: [usize; 2]) -> bool {
+    /// The slots in which the index is out of date; none if it must be built anew. It counts as up to date afterwards.
+    fn take_stale<'a>(&mut self, replica: &'a Replica, index: usize) -> Option<&'a [Slot]> {
         let indexed = std::mem::replace(&mut self.indexed, replica.step);
-        indexed == 0 || tables.iter().any(|table| replica.tables[*table].changed > indexed)
+        (replica.tables[index].few_touched_after(indexed)).filter(|slots| indexed > 0 && slots.len() <= UPDATES_MAX)
     }
 
     fn index_labels(&mut self, replica: &Replica, index: usize, source: Source) {
-        if self.is_stale(replica, [index, source.table]) {
-            let slots = replica.tables[index].order.iter();
+        let table = &replica.tables[index];
+        // The key of an ancestor lasts as long as the row.
+        let is_inherited = source.table != index && source.field.is_some();
+        let may_all_differ = is_inherited && replica.tables[source.table].changed > self.indexed;
+        let Some(stale) = self.take_stale(replica, index).filter(|_| !may_all_differ) else {
+            self.labels.clear();
+            self.labels.resize(table.rows.len(), None);
             self.labelled.clear();
-            (self.labelled)
-                .extend(slots.filter_map(|slot| Some((label_of_row(replica, index, *slot, source)?, *slot))));
-            self.labelled.sort_unstable();
+            for slot in &table.order {
+                let label = label_of_row(replica, index, *slot, source);
+                self.labelled.extend(label.clone().zip(Some(*slot)));
+                self.labels[*slot as usize] = label;
+            }
+            return self.labelled.sort_unstable();
+        };
+        for slot in stale {
+            self.labels.resize(table.rows.len(), None);
+            let label = (table.row(*slot).id != 0).then(|| label_of_row(replica, index, *slot, source));
+            self.relabel(*slot, label.flatten());
+        }
+    }
+
+    fn relabel(&mut self, slot: Slot, label: Option<Key>) {
+        let old = std::mem::replace(&mut self.labels[slot as usize], label.clone());
+        if old == label {
+            return;
+        }
+        if let Some(Ok(at)) = old.map(|old| self.labelled.binary_search(&(old, slot))) {
+            self.labelled.remove(at);
+        }
+        if let Some(entry) = label.zip(Some(slot)) {
+            let at = self.labelled.partition_point(|other| *other < entry);
+            self.labelled.insert(at, entry);
         }
     }
 
@@ -226,28 +266,36 @@ impl TableSight {
 
     fn add_near(&mut self, replica: &Replica, index: usize, near: &Near, eye: &Eye, found: &mut Vec<(f64, Slot)>) {
         let (schemas, table) = (replica.schema.tables(), &replica.tables[index]);
-        if self.is_stale(replica, [index; 2]) {
-            self.grid.build(&schemas[index], near, table);
+        match self.take_stale(replica, index) {
+            Some([]) => {}
+            Some(slots) => self.grid.update(&schemas[index], near, table, slots),
+            None => self.grid.build(&schemas[index], near, table),
         }
         let eye_row = (near.eye).and_then(|(of, x, y)| Some((of, (x, y), replica.tables[of].find(0, &eye.seat)?)));
         let own_row = eye_row.filter(|(of, ..)| *of == index).map(|(.., slot)| slot);
-        found.clear();
-        found.extend(own_row.map(|slot| (-1.0, slot)));
+        found.resize(found.len().max(table.rows.len() + 1), (0.0, 0));
+        let (found, mut len) = (&mut found[..], usize::from(own_row.is_some()));
+        found[0] = (-1.0, own_row.unwrap_or(0));
         let from_row =
             || eye_row.and_then(|(of, fields, slot)| position(&schemas[of], fields, &replica.tables[of], slot));
         if let Some((x, y)) = eye.position.or_else(from_row) {
             let radius = eye.radius.unwrap_or(near.radius);
             let reach = radius * LEAVES_AT;
-            self.grid.around((x, y), reach, |point: &Point| {
-                self.visited += 1;
-                let square = (point.x - x) * (point.x - x) + (point.y - y) * (point.y - y);
-                let stays = || square <= reach * reach && self.marks[point.slot as usize].held == self.look;
-                if (square <= radius * radius || stays()) && Some(point.slot) != own_row {
-                    found.push((square, point.slot));
+            let (limits, own_slot) = ([radius * radius, reach * reach], own_row.unwrap_or(Slot::MAX));
+            let (marks, look) = (&self.marks[..], self.look);
+            for points in self.grid.around((x, y), reach) {
+                self.visited += points.len();
+                // No branch depends on a distance, since no processor would predict it.
+                for point in points {
+                    let square = (point.x - x) * (point.x - x) + (point.y - y) * (point.y - y);
+                    let limit = limits[usize::from(marks[point.slot as usize].held == look)];
+                    found[len] = (square, point.slot);
+                    len += usize::from((square <= limit) & (point.slot != own_slot));
                 }
-            });
+            }
         }
-        if let Some(max) = near.max.filter(|max| *max < found.len()) {
+        if let Some(max) = near.max.filter(|max| *max < len) {
+            let found = &mut found[..len];
             for (square, slot) in found.iter_mut() {
                 if self.marks[*slot as usize].held == self.look {
                     *square /= LEAVES_AT * LEAVES_AT;
@@ -255,10 +303,10 @@ impl TableSight {
             }
             let key = |slot: Slot| &table.row(slot).key;
             found.select_nth_unstable_by(max, |a, b| a.0.total_cmp(&b.0).then_with(|| key(a.1).cmp(key(b.1))));
-            found.truncate(max);
+            len = max;
         }
-        self.visited = self.visited.saturating_sub(found.len());
-        self.visible.extend(found.iter().map(|(_, slot)| *slot));
+        self.visited = self.visited.saturating_sub(len);
+        self.visible.extend(found[..len].iter().map(|(_, slot)| *slot));
     }
 }
 
