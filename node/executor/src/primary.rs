@@ -473,7 +473,7 @@ impl Primary {
                         let keeps_copy = matches!(effect, Effect::Exchange { .. })
                             && room
                                 .capture_room(moment.now_ms)
-                                .map(|captured| captured.following(io.is_before_0_3(to)))
+                                .map(|captured| captured.following(io.is_before_0_3(to), io.is_before_0_4(to)))
                                 .is_some_and(|captured| io.keep_copy(to, match_id, epoch + 1, captured));
                         let body = ReplicationBody::Yield {
                             last,

@@ -187,6 +187,9 @@ pub struct HostPart {
     /// A row that was deleted and set again is a new one, and its past follows its own changes. Nodes of 0.2.0 do neither, and drop this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) tells_rows_apart: bool,
+    /// The guest may put patches, and ask for the past of several rows at once. Nodes of 0.3.0 allow neither, and drop this field.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) takes_short_forms: bool,
 }
 
 impl HostPart {
@@ -222,6 +225,7 @@ impl HostPart {
             state: None,
             is_state_stale: false,
             tells_rows_apart: true,
+            takes_short_forms: true,
             start,
         }
     }
@@ -455,6 +459,11 @@ impl HostPart {
     /// Whether the rows of the synced state are told apart; false while they are known by their keys alone, as on a node of 0.2.0.
     pub fn tells_rows_apart(&self) -> bool {
         self.tells_rows_apart
+    }
+
+    /// Whether the guest may use the short forms of `put` and `past`, which a node of 0.3.0 lacks.
+    pub fn takes_short_forms(&self) -> bool {
+        self.takes_short_forms
     }
 
     /// What lists of matches show and filter by.

@@ -57,8 +57,11 @@ impl CapturedRoom {
         self.now_ms
     }
 
-    /// Returns the copy that follows the records of the next owner, which may be of 0.2.0.
-    pub(crate) fn following(mut self, is_before_0_3: bool) -> Self {
+    /// Returns the copy that follows the records of the next owner, which may be of an earlier release.
+    pub(crate) fn following(mut self, is_before_0_3: bool, is_before_0_4: bool) -> Self {
+        if is_before_0_4 {
+            self.history.refuse_short_forms();
+        }
         if is_before_0_3 {
             self.history.know_rows_by_key();
         }

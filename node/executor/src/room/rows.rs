@@ -1,7 +1,7 @@
 //! Whether a match tells the rows of its synced state apart. A node of 0.2.0 knows them by their keys alone, and would replay other steps
-//! and other results of `past`.
+//! and other results of `past`. Likewise, whether it takes the short forms of `put` and `past`, which a node of 0.3.0 lacks.
 //!
-//! Pure, as the room is. Invariant: no call runs with rows told apart while such a node gets the records. Each switch is an event, so a
+//! Pure, as the room is. Invariant: no call runs with either while a node that lacks it gets the records. Each switch is an event, so a
 //! replay switches where the match did.
 
 #![deny(clippy::disallowed_methods)]
@@ -11,11 +11,11 @@ use rookery_runtime::matches::event::{Amendment, Event};
 use super::{Room, RoomEffect};
 
 impl Room {
-    /// Switches before this event, if a node of 0.2.0 has got or lost a copy, or was the last owner.
+    /// Switches before this event, if such a node has got or lost a copy, or was the last owner.
     #[inline]
     pub(super) fn settle_rows(&mut self, now_ms: u64, next: &Event, out: &mut Vec<RoomEffect>) {
-        let (part, wanted) = (self.game.part(), !self.has_copy_before_0_3);
-        if part.state().is_none() || part.tells_rows_apart() == wanted {
+        let (part, wanted) = (self.game.part(), (!self.has_copy_before_0_3, !self.has_copy_before_0_4));
+        if part.state().is_none() || (part.tells_rows_apart(), part.takes_short_forms()) == wanted {
             return;
         }
         // None of these has rows before it, or syncs.
@@ -23,7 +23,8 @@ impl Room {
             return;
         }
         let amendment = Amendment {
-            tells_rows_apart: Some(wanted),
+            tells_rows_apart: Some(wanted.0),
+            takes_short_forms: Some(wanted.1),
             ..Amendment::default()
         };
         (self.game).apply(now_ms, Event::Amend(Box::new(amendment)), &mut self.applied);

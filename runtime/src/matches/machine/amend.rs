@@ -28,6 +28,7 @@ impl Match {
         }
         host.part.joinable = amendment.joinable.unwrap_or(host.part.joinable);
         host.part.tells_rows_apart = amendment.tells_rows_apart.unwrap_or(host.part.tells_rows_apart);
+        host.part.takes_short_forms = amendment.takes_short_forms.unwrap_or(host.part.takes_short_forms);
         if amendment.skips_random {
             host.part.random.jump();
         }

@@ -8,6 +8,12 @@ use super::HostState;
 /// The interface's name, without its version.
 pub(crate) const INTERFACE: &str = "rookery:state/tables@";
 
+/// In place of the table of `past`: whether this call may put patches. Earlier nodes answer as for any unknown table, with nothing.
+const MAY_PATCH: u32 = u32::MAX;
+
+/// Added to the table of `past`: there are several keys.
+const MANY: u32 = 1 << 31;
+
 type Host<'a> = StoreContextMut<'a, HostState>;
 
 pub(crate) fn add_to_linker(linker: &mut Linker<HostState>) -> wasmtime::Result<()> {
@@ -28,8 +34,15 @@ pub(crate) fn add_to_linker(linker: &mut Linker<HostState>) -> wasmtime::Result<
         |mut store: Host<'_>, (table, key, at_ms): (u32, Vec<u8>, f64)| {
             let host = store.data_mut();
             host.charge(key.len())?;
+            let takes_short_forms = host.part.takes_short_forms && host.part.tells_rows_apart;
+            if takes_short_forms && table == MAY_PATCH {
+                return Ok((Vec::from_iter(host.call.puts.allow_patches().then_some(1.0)),));
+            }
             let (state, tick_hz) = (host.part.state(), host.part.start.tick_hz);
             let past = state.map(|state| match host.part.tells_rows_apart {
+                true if takes_short_forms && table >= MANY => {
+                    state.past_of_many((table - MANY) as usize, &key, at_ms, tick_hz)
+                }
                 true => state.past(table as usize, &key, at_ms, tick_hz),
                 false => state.past_by_table(table as usize, &key, at_ms, tick_hz),
             });
