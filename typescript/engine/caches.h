@@ -132,6 +132,7 @@ ROOKERY_HELPER JSValue compiled_field(JSObject *object, JSAtom atom, FieldCache 
     JSValue receiver = JS_MKPTR(JS_TAG_OBJECT, object);
     JSProperty *property;
     JSShapeProperty *about = find_own_property(&property, object, atom);
+    if (!about && object->class_id == JS_CLASS_PROXY) return rows_watched_field(receiver, atom);
     if (!about) return is_ordinary(object, atom) ? look_up(receiver, object->shape->proto, atom) : ASK;
     if (about->flags & JS_PROP_TMASK) return special_value(receiver, about, property);
     *cache = (FieldCache){id_of(object->shape), offset_of(object, property)};
@@ -407,6 +408,7 @@ INLINE JSValue *add_as_remembered(JSObject *object, PlaceCache *cache) {
 }
 
 ROOKERY_HELPER JSValue *compiled_existing_place(JSObject *object, JSAtom atom, FieldCache *cache) {
+    ROOKERY_WRITES(object)
     JSProperty *property;
     JSShapeProperty *about = find_own_property(&property, object, atom);
     if (!about || !is_writable(about)) return NULL;
@@ -415,6 +417,7 @@ ROOKERY_HELPER JSValue *compiled_existing_place(JSObject *object, JSAtom atom, F
 }
 
 ROOKERY_HELPER JSValue *compiled_field_place(JSObject *object, JSAtom atom, PlaceCache *cache) {
+    ROOKERY_WRITES(object)
     if (object->shape == cache->from && cache->epoch == caches.epoch && may_grow(object) && !object->is_watched)
         return add_as_remembered(object, cache);
     JSProperty *property;
@@ -427,6 +430,7 @@ ROOKERY_HELPER JSValue *compiled_field_place(JSObject *object, JSAtom atom, Plac
 
 /* For a literal or a field of a class, which ask no prototype. */
 ROOKERY_HELPER JSValue *compiled_new_place(JSObject *object, JSAtom atom, PlaceCache *cache) {
+    ROOKERY_WRITES(object)
     if (!may_grow(object)) return NULL;
     if (object->shape == cache->from && !object->is_watched) return add_as_remembered(object, cache);
     return find_own_property1(object, atom) ? NULL : add_and_remember(object, atom, cache);
@@ -463,6 +467,7 @@ ROOKERY_HELPER JSValue *compiled_element_place(JSObject *object, JSValue key, JS
         }
         return &object->u.array.u.values[index];
     }
+    ROOKERY_WRITES(object)
     atom = atom ? JS_DupAtom(js, atom) : new_atom(key);
     if (!atom) return NULL;
     JSProperty *property;

@@ -92,6 +92,13 @@ void rookery_large_number(const char *text, size_t len, JSValueConst reviver);
     if (unlikely(fabs(JS_VALUE_GET_FLOAT64(value)) >= 0x1p53)) \
         rookery_large_number((const char *)(parser)->token.ptr, (parser)->buf_ptr - (parser)->token.ptr, (record) ? rookery_reviver : JS_UNDEFINED);
 
+/* rows.c: the traps of the proxies that have this handler. */
+static JSValue rows_handler;
+static JSValue rows_watched_get(JSValueConst watched, JSAtom atom);
+static JSValue rows_watched_field(JSValueConst watched, JSAtom atom);
+static int rows_watched_set(JSValueConst watched, JSAtom atom, JSValueConst value);
+#define ROOKERY_IS_WATCHED(proxy) (JS_VALUE_GET_OBJ(proxy)->u.proxy_data->handler == rows_handler)
+
 /* callbacks.h: an exception reaches a frame, leaves it, or becomes a rejection. */
 static void callbacks_reaches(JSContext *ctx, JSStackFrame *frame);
 static void callbacks_leaves(JSContext *ctx, JSStackFrame *frame);

@@ -118,7 +118,7 @@ const char *compiled_describe(void) {
         SAY("%s\"%s\":", COMMA(i), scan_names[i]);
         describe_original(out, scan_methods[i], NULL);
     }
-    static const char *const names[] = {"Infinity", "NaN", "PI", "create", "get", "has", "push", "random", "undefined"};
+    static const char *const names[] = {"Infinity", "NaN", "PI", "get", "has", "push", "random", "undefined"};
     SAY("},\"names\":{");
     for (size_t i = 0; i < countof(names); i++) SAY("%s\"%s\":%u", COMMA(i), names[i], JS_NewAtom(js, names[i]));
     SAY("},\"texts\":[");

@@ -38,8 +38,12 @@ const char *compiled_describe(void);
 /* blocks.h: gives the spare blocks back to the allocator. */
 void blocks_release(JSRuntime *runtime);
 
-/* state.c and tree.c: functions of the `Engine` of sdk/host.ts. */
-JSCFunction state_walk, state_atom, state_is_new, tree_pack, tree_unpack;
+/* seen.c: the time that the sender of the current input was showing, and what is done before each call. */
+double seen_at_ms(void);
+void seen_forget(void);
+
+/* state.c, rows.c, seen.c and tree.c: functions of the `Engine` of sdk/host.ts. */
+JSCFunction state_walk, state_atom, state_is_new, rows_install, rows_adopt, seen_install, tree_pack, tree_unpack;
 
 /* plain_inputs.c: takes the plain types of `static inputs`, and reads an input of one of them. */
 void plain_inputs_prepare(JSContext *ctx, JSValueConst types);

@@ -134,6 +134,7 @@ static JSValue settle(JSContext *ctx, JSValueConst self, int argc, JSValueConst 
 
 static JSValue call(method which, int len, JSValue *arguments) {
     now_of_call = __builtin_nan("");
+    seen_forget();
     for (int i = 0; i < len; i++) checked(arguments[i]);
     JSValue result = checked(JS_Call(js, methods[which], runner, len, arguments));
     for (int i = 0; i < len; i++) JS_FreeValue(js, arguments[i]);
@@ -277,6 +278,9 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     JS_SetPropertyStr(js, engine, "walk", JS_NewCFunction(js, state_walk, "walk", 3));
     JS_SetPropertyStr(js, engine, "atom", JS_NewCFunction(js, state_atom, "atom", 1));
     JS_SetPropertyStr(js, engine, "isNew", JS_NewCFunction(js, state_is_new, "isNew", 2));
+    JS_SetPropertyStr(js, engine, "install", JS_NewCFunction(js, rows_install, "install", 3));
+    JS_SetPropertyStr(js, engine, "adopt", JS_NewCFunction(js, rows_adopt, "adopt", 2));
+    JS_SetPropertyStr(js, engine, "seeing", JS_NewCFunction(js, seen_install, "seeing", 3));
     JS_SetPropertyStr(js, engine, "packTree", JS_NewCFunction(js, tree_pack, "packTree", 4));
     JS_SetPropertyStr(js, engine, "unpackTree", JS_NewCFunction(js, tree_unpack, "unpackTree", 3));
     JS_SetPropertyStr(js, JS_GetGlobalObject(js), "rookeryEngine", JS_DupValue(js, engine));

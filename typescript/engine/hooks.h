@@ -24,10 +24,20 @@
 /* `js_poll_interrupts` after a jump. With every ten thousandth the frame notes where it is. */
 #define ROOKERY_POLL(ctx, frame, pc) (unlikely(--(ctx)->interrupt_counter <= 0) && ((frame)->cur_pc = (pc) + 1, __js_poll_interrupts(ctx)))
 
+/* resting.c hears of each write to a property of a plain object, and to an entry of a Map. A short way that writes must say so too. */
+void rookery_wake(void *object);
+void rookery_entry_set(void *map, unsigned hash);
+void rookery_entry_deleted(void *entry);
+#define ROOKERY_WRITES(object) \
+    if (unlikely((object)->is_resting)) rookery_wake(object);
+#define ROOKERY_SETS(map, hash) \
+    if (unlikely((map)->table)) rookery_entry_set(map, hash);
+
 /* The caches of compiled code (caches.h) hear that an object's properties are about to be added to, removed or redefined. */
 #define ROOKERY_NO_ID 0xffffffffu
 void rookery_watched_changes(void *object);
 #define ROOKERY_CHANGES(object) \
+    ROOKERY_WRITES(object) \
     if (unlikely((object)->is_watched)) (object)->is_watched = false, rookery_watched_changes(object);
 
 /* When a Map has last lost an entry: never, before the last walk that read it, or since. */

@@ -119,7 +119,7 @@ static JSValue set_label(JSContext *ctx, JSValueConst self, int argc, JSValueCon
     return is_whole ? JS_UNDEFINED : JS_EXCEPTION;
 }
 
-static JSValue seen_at(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) { return JS_NewNumber(ctx, rookery_state_seen_at()); }
+static JSValue seen_at(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) { return JS_NewNumber(ctx, seen_at_ms()); }
 
 /* A table, a number or a text as its key, and a time. */
 static JSValue past(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) {

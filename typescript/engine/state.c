@@ -45,6 +45,8 @@ typedef struct { JSValue key, value; uint32_t parent; uint64_t hides; } StateRow
 /* An entry that was set after a loss. If the node is to hear of it, `len` bytes from `at` in the output are its parent and its key. */
 typedef struct { JSMapRecord *record; uint32_t at, len; } StateEntry;
 
+enum { PATCHING_UNASKED, PATCHING_ALLOWED, PATCHING_REFUSED };
+
 static struct {
     StatePlan *plan;
     uint8_t *out;
@@ -55,14 +57,17 @@ static struct {
     /* Of the tables that were written. */
     StateEntry *entries;
     uint32_t entries_len, entries_capacity;
-    /* By table: the bytes of the keys that follow its rows. */
-    uint32_t renewed_bytes[STATE_TABLES_MAX];
-    /* A bit for each table that has such keys, or is below one. */
+    /* By table: the bytes of its rows and of the keys that follow them. 0 for a patch without either. */
+    uint32_t put_bytes[STATE_TABLES_MAX];
+    /* Whether patches may be written, and a bit for each table that is one, and for each that has a fault. */
+    uint32_t patching;
+    uint64_t patched, faulty;
+    /* A bit for each table that is whole and has such keys, or is below one. */
     uint64_t renewed;
     /* The table that is being written: its limits, its rows so far, and whether it has met a limit. */
     StateTable *table;
     uint32_t end, rows_max, rows;
-    bool is_cut;
+    bool is_cut, is_patch;
     StateRow row;
     JSValue faults;
     uint32_t faults_len;
@@ -73,10 +78,16 @@ static struct {
 /* Stands for the value of a property that has a getter. */
 #define STATE_GETTER JS_UNINITIALIZED
 
+/* resting.c: writes the current table as a patch if it can, and has rows rest when all tables are written. */
+static bool resting_patch(JSContext *ctx, StateTable *table);
+static void resting_settle(JSContext *ctx);
+
 /* ---- Faults ---- */
 
 /* Notes a fault, unless its kind was told before. It lies `depth` steps along the path of the field, or without one of the table. */
 static no_inline void state_fault(JSContext *ctx, StateField *field, uint32_t depth, int kind, JSValueConst value) {
+    walk.faulty |= 1ull << (walk.table - walk.plan->tables);
+    if (walk.is_patch) return;
     if (JS_IsUninitialized(value)) kind = FAULT_GETTER, value = JS_UNDEFINED;
     if (field) walk.row.hides |= field->hides, walk.table->hid |= field->hides;
     if ((field ? field->told : walk.table->told) >> kind & 1 || walk.faults_len == STATE_FAULTS_MAX) return;
@@ -313,6 +324,13 @@ static no_inline void state_new_row(JSContext *ctx, JSMapRecord *record, uint32_
     walk.entries[walk.entries_len++] = (StateEntry){record, at, len};
 }
 
+/* A member of a set is only its key, so it is the same whenever it is added. */
+static inline void state_entry(JSContext *ctx, JSMapRecord *record, uint32_t position) {
+    bool is_member = walk.table->flags & IS_SET;
+    if (likely(!record->loss || is_member)) state_row(ctx, record->key, is_member ? JS_TRUE : record->value, position);
+    else state_new_row(ctx, record, position);
+}
+
 static JSValue state_item(JSObject *array, uint32_t index) {
     if (likely(array->fast_array)) return index < array->u.array.count ? array->u.array.u.values[index] : JS_UNDEFINED;
     JSProperty *property;
@@ -357,10 +375,7 @@ static void state_collection(JSContext *ctx, JSValue value, uint32_t position) {
         struct list_head *link;
         list_for_each(link, &map->records) {
             JSMapRecord *record = list_entry(link, JSMapRecord, link);
-            /* A member of a set is only its key, so it is the same whenever it is added. */
-            bool is_member = table->flags & IS_SET;
-            if (likely(!record->empty && (!record->loss || is_member))) state_row(ctx, record->key, is_member ? JS_TRUE : record->value, position);
-            else if (!record->empty) state_new_row(ctx, record, position);
+            if (likely(!record->empty)) state_entry(ctx, record, position);
             if (unlikely(walk.is_cut)) break;
         }
     }
@@ -397,6 +412,7 @@ static void state_table(JSContext *ctx, StateTable *table, uint32_t first, uint3
     uint32_t start = walk.len, first_entry = walk.entries_len;
     walk.table = table, walk.end = start + bytes_max, walk.rows_max = rows_max, walk.rows = 0, walk.is_cut = false;
     table->hid = 0;
+    if (walk.patching != PATCHING_REFUSED && resting_patch(ctx, table)) return;
     state_reserve(4);
     walk.len += 4;
     for (uint32_t parent = first; parent < last && !walk.is_cut; parent++) {
@@ -407,7 +423,7 @@ static void state_table(JSContext *ctx, StateTable *table, uint32_t first, uint3
     memcpy(walk.out + start, &walk.rows, 4);
     table->rows = walk.rows, table->bytes = walk.len - start;
     if (unlikely(walk.entries_len > first_entry)) state_renewed(first_entry);
-    walk.renewed_bytes[table - walk.plan->tables] = walk.len - start - table->bytes;
+    walk.put_bytes[table - walk.plan->tables] = walk.len - start;
 }
 
 /* The limit is that of the rows, and each table has their count besides. */
@@ -432,7 +448,7 @@ static uint32_t state_share(uint64_t due, bool of_rows, uint32_t room) {
 static bool state_tables(JSContext *ctx, uint64_t due, uint32_t rows_max, uint32_t bytes_max, bool is_last) {
     uint32_t first[STATE_TABLES_MAX], rows = 0, bytes = 0;
     bool fits = true;
-    walk.len = 0, walk.kept_len = 1, walk.entries_len = 0;
+    walk.len = 0, walk.kept_len = 1, walk.entries_len = 0, walk.patched = 0;
     for (uint32_t at = 0; at < walk.plan->len; at++) {
         StateTable *table = &walk.plan->tables[at];
         first[at] = walk.kept_len;
@@ -470,21 +486,26 @@ JSValue state_walk(JSContext *ctx, JSValueConst self, int argc, JSValueConst *ar
     StatePlan *plan = walk.plan = JS_VALUE_GET_OBJ(argv[0])->u.array.u.ptr;
     if (!walk.kept) walk.kept = state_grown(NULL, (walk.kept_capacity = 8) * sizeof(StateRow));
     walk.kept[0] = (StateRow){JS_UNDEFINED, argv[1]};
-    walk.faults = JS_UNDEFINED, walk.faults_len = 0, walk.renewed = 0;
+    walk.faults = JS_UNDEFINED, walk.faults_len = 0, walk.renewed = walk.faulty = 0;
+    walk.patching = JS_IsUndefined(argv[2]) ? PATCHING_UNASKED : PATCHING_REFUSED;
     uint64_t due = 1;
     for (uint32_t at = 1; at < plan->len; at++) due |= (uint64_t)plan->tables[at].is_touched << at, plan->tables[at].is_touched = false;
     for (uint64_t read = 0; (due = state_due(due | walk.renewed)) != read; read = due) {
-        if (!state_tables(ctx, due, STATE_ROWS_MAX, state_bytes_max(), false))
-            state_tables(ctx, due, state_share(due, true, STATE_ROWS_MAX), state_share(due, false, state_bytes_max()), true);
+        if (state_tables(ctx, due, STATE_ROWS_MAX, state_bytes_max(), false)) continue;
+        /* Patches overstate the sizes of their tables. */
+        walk.patching = PATCHING_REFUSED;
+        if (walk.patched && state_tables(ctx, due, STATE_ROWS_MAX, state_bytes_max(), false)) continue;
+        state_tables(ctx, due, state_share(due, true, STATE_ROWS_MAX), state_share(due, false, state_bytes_max()), true);
     }
+    if (JS_IsUndefined(argv[2])) resting_settle(ctx);
 
     for (uint32_t at = 0; at < walk.entries_len; at++) walk.entries[at].record->loss = ROOKERY_LOST_NEVER;
 
     JSValue faults = walk.faults;
     const uint8_t *rows = walk.out;
     for (uint32_t at = 0; at < plan->len; at++) {
-        if (!(due >> at & 1)) continue;
-        uint32_t len = plan->tables[at].bytes + walk.renewed_bytes[at];
+        uint32_t len = walk.put_bytes[at];
+        if (!(due >> at & 1) || !len) continue;
         if (JS_IsUndefined(argv[2])) rookery_state_put(at, rows, len);
         else {
             JSValue arguments[] = {js_int32(at), JS_NewUint8ArrayCopy(ctx, rows, len)};

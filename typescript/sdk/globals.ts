@@ -7,6 +7,7 @@ import { engine, type Host, LEVELS } from "./host.ts";
 import { inspect } from "./inspect.ts";
 import { installLocale } from "./locale.ts";
 import { losses } from "./losses.ts";
+import { natives } from "./natives.ts";
 import { Refusal } from "./refusal.ts";
 import { Rounding } from "./rounding.ts";
 import { taped } from "./tape.ts";
@@ -111,6 +112,7 @@ for (const [name, call] of Object.entries(engine.host)) {
 const { publish } = engine.host;
 engine.host.publish = (seat, key, data) => publish(seat, whole(key), data);
 
+natives.engine = engine;
 losses.warn = (place, line) => (current ? report(current.host, "value_lost", place, line) : log(LEVELS.warn, line));
 installLocale((line) => log(LEVELS.warn, line));
 

@@ -1,5 +1,7 @@
 // What the SDK is built on: the imports of match.wit, state.wit and backend.wit, and a few functions of the engine. Enums are their numbers.
 
+import type { Natives } from "./natives.ts";
+
 /** JSON text, or bytes. */
 export type Payload = string | Uint8Array;
 export type Pairs = [string, string][];
@@ -70,7 +72,7 @@ interface Wasm {
 }
 
 /** See engine/exports.c. */
-interface Engine {
+interface Engine extends Natives {
   host: Host;
   wasm: Wasm;
   /** Runs the jobs of promises, and throws what was rejected without a handler. */
@@ -84,6 +86,8 @@ interface Engine {
   walk(plan: Uint32Array, state: unknown, put: Host["put"]): unknown[] | undefined;
   atom(text: string): number;
   isNew(map: unknown, key: unknown): boolean;
+  /** See engine/seen.c. */
+  seeing<F>(synced: object, plans: Record<string, Uint32Array>, asSeen: F): F;
   /** See engine/tree.c. */
   packTree(root: object, numbers: Map<object, number>, topLevel: ReadonlyMap<unknown, number>, rest: unknown[]): Uint8Array;
   unpackTree(bytes: Uint8Array, objects: object[], holes: [holder: object, key: unknown][]): unknown;

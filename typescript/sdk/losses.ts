@@ -28,7 +28,7 @@ const NOISE = 1e-6;
 /** Stands for no suspect, since a row may be `undefined`. */
 const NONE = Symbol();
 
-/** `row` is the one that is stepped, and `suspect` one whose next step is `observed`. */
+/** `row` is the one that is stepped, and `suspect` one whose next step is `observed`. engine/rows.c knows their order. */
 export const stepped: { steps: number; row: unknown; suspect: unknown } = { steps: 0, row: undefined, suspect: NONE };
 
 let runs: Map<Loss, Record<When, Run>> | undefined;
@@ -46,8 +46,12 @@ export function forgetLosses(): void {
 /** Notes that `wanted` became `rounded`. With `holder` and `key` the number is a property of a struct. */
 export function lose(field: Loss, when: When, wanted: number, rounded: number, holder?: object, key?: string): void {
   runs ??= new Map();
-  if (!runs.has(field)) runs.set(field, { within: newRun(), between: newRun() });
-  const run = (runs.get(field) as Record<When, Run>)[when];
+  let both = runs.get(field);
+  if (!both) {
+    both = { within: newRun(), between: newRun() };
+    runs.set(field, both);
+  }
+  const run = both[when];
   if (run.isOver) return;
   // In steps, so that whole turns of an angle do not count.
   const steps = wanted * field.scale;

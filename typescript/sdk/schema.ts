@@ -2,10 +2,12 @@
 // author's types, and tables.ts turns a description into the tables of docs/reference/state-tables.md.
 
 import { givenFields, makerOf, WORD_MAX } from "./fitting.ts";
+import { lose, stepped } from "./losses.ts";
+import { natives } from "./natives.ts";
 import type { Types } from "./rookery.d.ts";
-import { type Plan, planOf, type Round, roundOf, type Step, stepOf } from "./stepping.ts";
+import { hold, type Plan, planOf, type Round, release, roundOf, type Step, stepOf } from "./stepping.ts";
 import { type Table, Tables } from "./tables.ts";
-import { stepRows } from "./used-rows.ts";
+import { isMap, keysOf, stepRows, UsedRows, unwrapped } from "./used-rows.ts";
 
 export type Scalar = "bool" | "int" | "enum" | "fixed" | "angle" | "float" | "double" | "text" | "bytes";
 export type Rule =
@@ -58,7 +60,8 @@ export class Type {
   constructor(parts: Parts) {
     this.parts = parts;
     this.round = roundOf(parts);
-    this.stepper = this.round && parts.fields && stepOf(parts);
+    const step = parts.fields && planOf(parts, "");
+    this.stepper = this.round && step && stepOf(step);
     for (const [name, type] of parts.fields ?? []) {
       const { kind, initial, isOptional } = type.parts;
       const isShared = !["struct", "list", "map", "set", "tagged", "bytes"].includes(kind) && typeof initial !== "function";
@@ -67,13 +70,22 @@ export class Type {
       else if (!isOptional) this.names.push(name);
     }
     for (const [name, type] of parts.fields ?? []) if (type.round) this.rounded.set(name, planOf(type.parts, name));
+    if (!step) return;
+    const { blank, names, made, rounded } = this;
+    natives.engine?.adopt(this, { step, rows: { ...step, plans: [...rounded.values()] }, blank, names, hasMade: made.length > 0 });
   }
 
   create(given?: unknown): unknown {
     if (this.parts.kind !== "struct") return given ?? this.initial();
-    const { blank, names, made } = this;
+    const { blank, names } = this;
     const row = { ...blank, ...(given as Row | undefined) };
     for (let at = 0; at < names.length; at++) if (row[names[at]] === undefined) row[names[at]] = blank[names[at]];
+    return this.complete(row, given);
+  }
+
+  /** Makes the values that rows cannot share. The engine calls it too. */
+  private complete(row: Row, given: unknown): Row {
+    const { made } = this;
     for (let at = 0; at < made.length; at++) {
       const field = made[at] as [string, Type];
       const value = row[field[0]];
@@ -206,6 +218,8 @@ export class Type {
     return new Type({ ...this.parts, ...more });
   }
 }
+
+natives.engine?.install(Type.prototype, UsedRows.prototype, { stepped, lose, hold, release, isMap, keysOf, unwrapped });
 
 const plain = (kind: Scalar) => (): Type => new Type({ kind });
 

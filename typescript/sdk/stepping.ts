@@ -1,5 +1,5 @@
 // `Row.step`: runs a step function on a row as its client has it, and rounds what the function has changed. The other numbers get their
-// exact values back. Pages import this file too, and `roundField` of the client rounds alike.
+// exact values back. Pages import this file too, and `roundField` of the client rounds alike. In a match, engine/rounding.c does most of it.
 
 import { FLOAT_MAX, WORD_MAX } from "./fitting.ts";
 import { type Loss, lose, observed, stepped } from "./losses.ts";
@@ -32,8 +32,7 @@ export type Held = number | Inexact | Held[] | Map<unknown, Held> | undefined;
 
 const { floor, fround } = Math;
 
-export function stepOf(parts: Parts): Step {
-  const plan = planOf(parts, "");
+export function stepOf(plan: Plan): Step {
   return (row, input, change) => {
     const held = hold(plan, row);
     stepped.steps += 1;
@@ -75,7 +74,7 @@ export function releaseAt(plan: Plan, holder: Row | Map<unknown, unknown>, key: 
 }
 
 /** Rounds the numbers in an object, and returns what it had. */
-function hold(plan: Plan, object: unknown): Held {
+export function hold(plan: Plan, object: unknown): Held {
   if (typeof object !== "object" || object === null) return undefined;
   const names = plan.names;
   const plans = plan.plans;
@@ -119,7 +118,7 @@ function holdItems(plan: Plan, all: object): Held {
 }
 
 /** Rounds the numbers in an object that differ from what was held, and gives the others their exact values. */
-function release(plan: Plan, object: unknown, held: Held): void {
+export function release(plan: Plan, object: unknown, held: Held): void {
   if (typeof object !== "object" || object === null) return;
   const names = plan.names;
   const plans = plan.plans;

@@ -20,12 +20,10 @@ interface Remembered {
 export class Synced {
   /** Whether the current call syncs. */
   isDue = false;
-  /** None until the match has started or loaded. */
+  /** None until the match has started or loaded. engine/seen.c reads it. */
   private game: { state?: unknown } | undefined;
   /** The value that the last sync found in the field. */
   private state: unknown;
-  /** Asked of the node once a call. */
-  private seenAtMs: number | undefined;
   private readonly plan: Uint32Array;
   private readonly remembered = new Map<string, Remembered>();
 
@@ -53,6 +51,17 @@ export class Synced {
     };
     ctx.touch = (name) => this.touch(name);
     ctx.asSeen = (name, key) => this.asSeen(name, key);
+    if (this.host === engine.host) ctx.asSeen = engine.seeing(this, this.plainMaps(), ctx.asSeen);
+  }
+
+  /** The maps whose past rows the engine can make: for each its table, and the atoms of its smooth fields. */
+  private plainMaps(): Record<string, Uint32Array> {
+    const plans: Record<string, Uint32Array> = {};
+    for (const [name, { table, path, hasTextKeys, smooth }] of this.remembered) {
+      if (hasTextKeys || [path, ...smooth].some((steps) => steps.length !== 1)) continue;
+      plans[name] = Uint32Array.of(table, ...smooth.map(([field]) => engine.atom(field)));
+    }
+    return plans;
   }
 
   /** Called when the match has started or loaded. */
@@ -64,7 +73,6 @@ export class Synced {
 
   /** Called at the end of each call but `save`, after the jobs of its promises. */
   settled(): void {
-    this.seenAtMs = undefined;
     if (!this.isDue) return;
     this.isDue = !this.isTicking;
     const state = this.game?.state;
@@ -105,8 +113,7 @@ export class Synced {
     for (let at = 0; at < path.length; at++) rows = (rows as Row | undefined)?.[path[at]];
     const row = rows instanceof Map ? rows.get(key) : undefined;
     if (row === undefined || engine.isNew(rows, key)) return undefined;
-    this.seenAtMs ??= this.host.seenAt();
-    const values = this.host.past(table, hasTextKeys ? String(key).toWellFormed() : Number(key), this.seenAtMs);
+    const values = this.host.past(table, hasTextKeys ? String(key).toWellFormed() : Number(key), this.host.seenAt());
     if (values.length === 0) return undefined;
     if (smooth[0].length === 0) return values[0];
     const copy = { ...row };

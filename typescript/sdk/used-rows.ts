@@ -1,5 +1,6 @@
 // `State.stepRows`: runs a step function on the state, and rounds the rows that it uses. So its cost follows those rows, and not the state.
 // The function finds them as a client has them. Numbers that it leaves alone get their exact values back. Pages import this file too.
+// In a match, engine/rows.c does most of it.
 
 import { observed, stepped } from "./losses.ts";
 import type { Row } from "./schema.ts";
@@ -14,14 +15,14 @@ export function stepRows(fields: ReadonlyMap<string, Plan>, state: Row, change: 
       const plan = fields.get(name);
       if (plan && !used.has(name)) {
         const value = state[name];
-        used.set(name, !plan.round && !plan.names && value instanceof Map ? new UsedRows(plan.plans[0], value) : holdAt(plan, state, name));
+        used.set(name, !plan.round && !plan.names && isMap(value) ? new UsedRows(plan.plans[0], value) : holdAt(plan, state, name));
       }
       const rows = used.get(name);
       return rows instanceof UsedRows && rows.all === state[name] ? rows : state[name];
     },
     set(_, name: string, value) {
       if (fields.has(name) && !used.has(name)) used.set(name, undefined);
-      state[name] = value instanceof UsedRows ? value.all : value;
+      state[name] = unwrapped(value);
       return true;
     },
   });
@@ -32,14 +33,27 @@ export function stepRows(fields: ReadonlyMap<string, Plan>, state: Row, change: 
     const plan = fields.get(name) as Plan;
     if (!(had instanceof UsedRows)) releaseAt(plan, state, name, had);
     else if (had.all === state[name]) for (const [key, held] of had.used) releaseAt(had.plan, had.all, key, held);
-    else if (state[name] instanceof Map) for (const key of state[name].keys()) releaseAt(had.plan, state[name], key, had.used.get(key));
+    else for (const key of keysOf(state[name])) releaseAt(had.plan, state[name] as Row, key, had.used.get(key));
   }
   stepped.row = undefined;
   return result;
 }
 
+export function isMap(value: unknown): value is Map<unknown, unknown> {
+  return value instanceof Map;
+}
+
+export function keysOf(value: unknown): unknown[] {
+  return isMap(value) ? [...value.keys()] : [];
+}
+
+/** The map of a stand-in, or any other value as it is. */
+export function unwrapped(value: unknown): unknown {
+  return value instanceof UsedRows ? value.all : value;
+}
+
 /** A map of the root that notes which of its rows are handed out or set, and what they had. */
-class UsedRows {
+export class UsedRows {
   readonly used = new Map<unknown, Held>();
 
   constructor(

@@ -49,6 +49,7 @@ pub static SDK: &[(&str, &str)] = files!(
     "mock-store.ts",
     "mock-trouble.ts",
     "mock.ts",
+    "natives.ts",
     "origins.ts",
     "pending.ts",
     "rapier-api.ts",

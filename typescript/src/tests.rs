@@ -170,6 +170,7 @@ fn a_page_gets_schemas_from_rookery_and_nothing_of_the_engine() {
             "fitting.ts.js",
             "index.ts.js",
             "losses.ts.js",
+            "natives.ts.js",
             "refusal.ts.js",
             "request-error.ts.js",
             "schema.ts.js",

@@ -10,6 +10,7 @@ mod insight;
 mod language;
 mod large_memory;
 mod packages;
+mod resting;
 mod stage;
 mod synced;
 mod wasm;

@@ -5,7 +5,10 @@ use rookery_protocol::client::Role;
 use serde_json::{Value, json};
 use wasmparser::{Parser, Payload};
 
-use super::{EVALUATES, Event, Stage, class, module, of_text, started, upgraded};
+use super::{
+    BUDGET, ENGINE, EVALUATES, Event, Path, Stage, class, engine, module, of_text, project, started, started_with,
+    upgraded,
+};
 
 /// `more` are further fields of a car.
 fn race(more: &str) -> String {
@@ -126,4 +129,23 @@ fn a_script_cuts_its_state_to_what_the_node_takes() {
         "{told:?}"
     );
     assert_eq!(stage.game.part().state().unwrap().bytes(), rookery_state::BYTES_MAX);
+}
+
+#[test]
+fn the_engine_makes_and_steps_rows_as_a_page_does() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../typescript");
+    let bundle = project(&root.canonicalize().unwrap())
+        .match_logic("test/random-steps.ts")
+        .unwrap();
+    let interpreted = engine().preinit(ENGINE, &bundle, BUDGET, |_| ());
+    for component in [interpreted, engine().preinit_compiled(ENGINE, &bundle, BUDGET, |_| ())] {
+        let module = engine().compile(&component.unwrap()).unwrap();
+        for seed in 1..=std::env::var("ROOKERY_SEEDS").map_or(5, |seeds| seeds.parse().unwrap()) {
+            let mut stage = started_with(&module, seed, 10_000_000);
+            let of_page = stage.run(&seed.to_string());
+            let warnings = Vec::from_iter(stage.last.log.iter().map(|(_, line)| line));
+            assert_eq!(of_page, json!(warnings).to_string());
+            assert!(warnings.len() >= 2, "{warnings:?}");
+        }
+    }
 }

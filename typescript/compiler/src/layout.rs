@@ -86,6 +86,9 @@ pub(crate) mod frame {
 }
 
 pub(crate) mod object {
+    pub(crate) const FLAGS: u32 = 8;
+    /// Among the flags: a write must go through a helper (`engine/resting.c`).
+    pub(crate) const IS_RESTING: u32 = 1 << 7;
     pub(crate) const CLASS: u32 = 10;
     pub(crate) const SHAPE: u32 = 12;
     pub(crate) const PROPERTIES: u32 = 16;

@@ -28,13 +28,16 @@ const OF_RAPIER: &[&[u8]] = &[
 const SDK: &[u8] = b"rookery:";
 
 /// The files of the SDK that run in most calls of a match.
-const BUSY: &[&[u8]] = &[b"runner", b"context", b"codec", b"synced", b"arguments"];
+const BUSY: &[&[u8]] = &[b"runner", b"context", b"codec", b"synced", b"arguments", b"tape"];
 
 /// The files of the SDK that are compiled only if a schema uses them, which shows in the closures that they have made.
 const BUSY_IF_USED: &[&[u8]] = &[b"inputs", b"fitting", b"stepping"];
 
-/// The methods of the SDK that are compiled if the script calls one of their name: `Math.random`, and `create` of a schema.
-const BUSY_IF_CALLED: &[&str] = &["random", "create"];
+/// The methods of the SDK that are compiled if the script calls one of their name: `Math.random`.
+const BUSY_IF_CALLED: &[&str] = &["random"];
+
+/// The files of the SDK that are compiled along with `stepping`.
+const WITH_STEPPING: &[&[u8]] = &[b"losses", b"used-rows"];
 
 /// The numbers of the functions to compile. Beyond the limit those with loops come first, and then the small ones.
 pub(crate) fn choose(description: &Description, steps: &[Vec<Step>], top_levels: &[u32]) -> Vec<usize> {
@@ -66,8 +69,12 @@ fn busy_files<'a>(functions: &'a [Function], top_levels: &[u32]) -> BTreeSet<&'a
     let inner: BTreeSet<u64> = outer.flat_map(|function| function.constants.iter().copied()).collect();
     let is_closure = |function: &&Function| function.has_objects && inner.contains(&value(tag::BYTECODE, function.at));
     let used = functions.iter().filter(is_closure).filter_map(file_of_sdk);
-    let used = used.filter(|file| BUSY_IF_USED.contains(file));
-    used.chain(BUSY.iter().chain(OF_RAPIER).copied()).collect()
+    let mut busy: BTreeSet<&[u8]> = used.filter(|file| BUSY_IF_USED.contains(file)).collect();
+    if busy.contains(&b"stepping"[..]) {
+        busy.extend(WITH_STEPPING);
+    }
+    busy.extend(BUSY.iter().chain(OF_RAPIER));
+    busy
 }
 
 /// The addresses of their functions.

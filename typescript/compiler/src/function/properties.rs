@@ -18,6 +18,11 @@ fn has_other_shape(object: &Expr, cache: u32) -> Expr {
         .differs(0.load32(cache))
 }
 
+fn misses_of_write(object: &Expr, cache: u32) -> Vec<Expr> {
+    let is_resting = object.clone().load16(object::FLAGS).both(object::IS_RESTING);
+    vec![has_other_shape(object, cache), is_resting]
+}
+
 fn cached_place(object: &Expr, cache: u32) -> Expr {
     object.clone().load32(object::PROPERTIES).plus(0.load32(cache + 4))
 }
@@ -177,7 +182,7 @@ impl Translator<'_> {
     pub(super) fn existing_place(&mut self, holder: Operand, name: Atom, place: Register) -> Option<()> {
         let object = self.values.object(&mut self.body, holder.value)?;
         let cache = self.cache(Cache::ExistingPlace, name, holder.origin);
-        let (misses, hit) = (vec![has_other_shape(&object, cache)], cached_place(&object, cache));
+        let (misses, hit) = (misses_of_write(&object, cache), cached_place(&object, cache));
         let helper = call(Helper::ExistingPlace, [object, name.expr(), cache.expr()]);
         self.body
             .unless(misses, |body| body.set(place, hit), |body| ask_for(body, place, helper));
@@ -188,7 +193,7 @@ impl Translator<'_> {
         let (value, holder) = (self.pop().value, self.pop());
         let object = self.values.object(&mut self.body, holder.value)?;
         let cache = self.cache(Cache::Place, name, holder.origin);
-        let cached = (vec![has_other_shape(&object, cache)], cached_place(&object, cache));
+        let cached = (misses_of_write(&object, cache), cached_place(&object, cache));
         let place = self.find_place(
             Some(cached),
             call(Helper::FieldPlace, [object, name.expr(), cache.expr()]),
