@@ -21,6 +21,7 @@ mod upgrade {
     mod launch;
     mod metrics;
     mod passwords;
+    mod patches;
     mod recordings;
     mod released;
     mod rolling_back;

@@ -1,0 +1,54 @@
+//! Version 0.3.0 takes no patches of synced state. A script of this version runs on it all the same, and moves to it and back.
+
+use rookery_tests::harness::placed::{create_on, move_to, pair, seated};
+use rookery_tests::harness::{TestCluster, publish_script, rookery_binary};
+use serde_json::json;
+
+use super::released::{Released, printed};
+
+/// Each input answers with the sum of the rows that the node has, and moves one.
+const SCRIPT: &str = r#"import { t } from "rookery";
+const State = t.struct({ trees: t.map(t.int(), t.struct({ x: t.int().smooth() })).history(2000) });
+export default class {
+  static manifest = { name: "trees", durability: "replicated" };
+  static schema = State;
+  state = State.create({ trees: new Map(Array.from({ length: 100 }, (_, key) => [key, { x: 0 }])) });
+  message(ctx, seat) {
+    const sum = [...this.state.trees.keys()].reduce((sum, key) => sum + ctx.asSeen("trees", key).x, 0);
+    this.state.trees.get(sum).x++;
+    ctx.send(seat, { sum });
+  }
+}"#;
+
+/// The node of this version, and that of 0.3.0.
+const NOW: usize = 0;
+const THEN: usize = 1;
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
+async fn a_match_that_would_put_patches_moves_between_both_versions() {
+    let (released, dir) = (Released::find(), tempfile::tempdir().expect("a directory"));
+    let cluster = TestCluster::builder(2).program_on(THEN, &released.program());
+    let cluster = cluster.start().await;
+    let script = dir.path().join("match.js");
+    std::fs::write(&script, SCRIPT).expect("it is written");
+    publish_script(&cluster, &script).await;
+    let id = create_on(&cluster, "trees", NOW).await;
+    assert_eq!(pair(&cluster, NOW, &id).await, (NOW, THEN));
+    let player = seated(&cluster, THEN, &id).await;
+    let file = dir.path().join("trees.recording").display().to_string();
+    for (round, owner) in [NOW, THEN, NOW].into_iter().enumerate() {
+        move_to(&cluster, &id, owner).await;
+        assert_eq!(pair(&cluster, NOW, &id).await, (owner, 1 - owner));
+        for sum in round * 5..round * 5 + 5 {
+            player.send_unnumbered(&id, json!({})).await;
+            let is_answer = |kind: &str| ["match.data", "match.reset", "match.lost", "match.failed"].contains(&kind);
+            let push = player.push_where("the answer", |push| push["type"].as_str().is_some_and(is_answer));
+            assert_eq!(push.await["data"]["sum"], sum, "on node {owner}");
+        }
+        let ops = format!("http://{}", cluster.node(owner).ops_address());
+        let export = ["match", "export", &id, "--out", &file, "--ops", &ops];
+        printed(rookery_binary(), &export).await;
+        printed(rookery_binary(), &["match", "replay", &file, "--diff"]).await;
+    }
+}
