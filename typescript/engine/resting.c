@@ -129,7 +129,7 @@ static bool resting_may_patch(void) {
     return walk.patching == PATCHING_ALLOWED;
 }
 
-/* After a table was written whole. */
+/* After a table was written whole. It asks nothing, since in `start` and `load` an owner and its backup of 0.3.0 may answer differently. */
 static void resting_begin(Resting *resting, StateTable *table) {
     if (resting->patches > 1) resting->pause = 0;
     (free)(resting->deleted);
@@ -137,7 +137,7 @@ static void resting_begin(Resting *resting, StateTable *table) {
     if (table->rows < RESTING_ROWS_MIN || resting->waited++ < resting->pause) return;
     resting->waited = 0, resting->pause = min_uint32(2 * resting->pause + 1, RESTING_PAUSE_MAX);
     JSMapState *map = resting_map_of(table);
-    if (!map || walk.faulty >> (resting - restings) & 1 || restings[map->table].map == map || !resting_may_patch()) return;
+    if (!map || walk.faulty >> (resting - restings) & 1 || restings[map->table].map == map || walk.patching == PATCHING_REFUSED) return;
     /* A row of a patch costs about three times as much as one of a whole table. */
     uint32_t capacity = resting->capacity = table->rows / 3;
     if (!(resting->deleted = (malloc)(capacity * (sizeof(JSValue) + sizeof(uint32_t) + sizeof(JSMapRecord *))))) return;
