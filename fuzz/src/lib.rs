@@ -5,6 +5,7 @@
 mod client;
 mod datagrams;
 mod gossip;
+mod inputs;
 mod peer;
 mod state;
 
@@ -57,6 +58,9 @@ pub fn targets() -> Vec<Target> {
         // Frames of synced state; a schema, the rows that a guest puts, and an owner's steps and snapshots.
         target("state_frames", STATE, state::frames_seeds, state::frames),
         target("state_replica", STATE, state::replica_seeds, state::replica),
+        // A client's packed inputs; the check of an input's JSON against its schema.
+        target("inputs_packed", MESSAGE, inputs::packed_seeds, inputs::packed),
+        target("inputs_checked", MESSAGE, inputs::checked_seeds, inputs::checked),
         // The envelope of datagrams, and the sequencer that takes them.
         target("client_datagrams", MESSAGE, datagrams::sequencer_seeds, datagrams::sequencer),
         // The messages between nodes, by channel.

@@ -56,7 +56,7 @@ impl Writer {
 
     /// Appends up to [`CHUNK`] bits. The value has no higher ones.
     #[inline]
-    fn put(&mut self, value: u64, width: u32) {
+    pub(crate) fn put(&mut self, value: u64, width: u32) {
         self.pending |= value << self.used;
         self.used += width;
         if self.used >= 64 {
@@ -182,6 +182,12 @@ impl<'a> Reader<'a> {
     pub(crate) fn byte(&mut self) -> Result<u8, Damaged> {
         let bits = peek(self.bytes, self.at);
         self.skip(8).map(|()| bits as u8)
+    }
+
+    /// Reads up to [`CHUNK`] bits.
+    pub(crate) fn take(&mut self, width: usize) -> Result<u64, Damaged> {
+        let bits = peek(self.bytes, self.at);
+        self.skip(width).map(|()| bits & ((1 << width) - 1))
     }
 
     /// A varint of up to 63 bits, so that the sum of two does not overflow.

@@ -20,8 +20,15 @@ const PACE: u64 = 5;
 /// A pace holds until the frames' match time is this much further.
 pub const PACE_HOLDS_MS: u64 = 1_000;
 
+/// The kind of a frame that offers a schema of inputs. Like a pace it is not counted.
+pub(crate) const OFFER: u64 = 6;
+
 const HAS_INPUT: u64 = 1;
 const HAS_SEEN: u64 = 2;
+/// Never with [`HAS_SEEN`]: all three flags together are the mark of datagrams.
+pub(crate) const IS_PACKED: u64 = 4;
+/// With [`IS_PACKED`]: the frame names an offer, and builds on no other frame.
+pub(crate) const IS_FIRST: u64 = 1;
 
 /// The kinds of frames from a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,7 +45,7 @@ pub enum Kind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Frame<'a> {
     pub channel: u64,
-    /// None for a [pace](read_pace), and for a kind of a later version, which a client ignores.
+    /// None for a [pace](read_pace), an [offer](crate::inputs::Packer::of_offer), and for a kind of a later version, which a client ignores.
     pub kind: Option<Kind>,
     pub body: &'a [u8],
 }
@@ -104,6 +111,12 @@ pub fn read_pace(bytes: &[u8]) -> Result<Option<f64>, Damaged> {
     Ok(pace.map(|pace| pace.clamp(250, 2_000) as f64 / 1_000.0))
 }
 
+/// Returns the channel of a client's frame if its input is packed. Only that channel's [`Unpacker`](crate::inputs::Unpacker) reads it.
+pub fn packed_channel(bytes: &[u8]) -> Option<u64> {
+    let (channel, flags, _) = read_header(bytes).ok()?;
+    (flags & !IS_FIRST == IS_PACKED).then_some(channel)
+}
+
 /// A frame from a client: a confirmation, and maybe an input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClientFrame<'a> {
@@ -167,7 +180,7 @@ pub(crate) fn write_header(out: &mut Writer, channel: u64, low_bits: u64) {
     out.varint(channel * 8 + low_bits);
 }
 
-fn read_header(bytes: &[u8]) -> Result<(u64, u64, Reader<'_>), Damaged> {
+pub(crate) fn read_header(bytes: &[u8]) -> Result<(u64, u64, Reader<'_>), Damaged> {
     let mut bits = Reader::new(bytes);
     if bits.byte()? != MARK {
         return Err(Damaged("it does not begin with 0xC1"));

@@ -3,6 +3,7 @@
 mod state {
     pub(crate) mod faults;
     pub(crate) mod golden;
+    pub(crate) mod inputs;
     pub(crate) mod past;
     pub(crate) mod patches;
     pub(crate) mod schemas;

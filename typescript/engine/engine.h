@@ -45,9 +45,9 @@ void seen_forget(void);
 /* state.c, rows.c, seen.c and tree.c: functions of the `Engine` of sdk/host.ts. */
 JSCFunction state_walk, state_atom, state_is_new, rows_install, rows_adopt, seen_install, tree_pack, tree_unpack;
 
-/* plain_inputs.c: takes the plain types of `static inputs`, and reads an input of one of them. */
-void plain_inputs_prepare(JSContext *ctx, JSValueConst types);
-JSValue plain_inputs_read(JSContext *ctx, const uint8_t *bytes, uint32_t len);
+/* input_records.c: takes the packed types of `static inputs`, and reads a record of one of them. */
+void input_records_prepare(JSValueConst types);
+JSValue input_records_read(JSContext *ctx, const uint8_t *bytes, uint32_t len);
 
 /* imports.c: the `Host` of sdk/host.ts. */
 JSValue imports_object(void);

@@ -179,7 +179,7 @@ rookery_result match_join(const rookery_player *player, rookery_bytes ctx) {
 void match_leave(uint32_t seat, rookery_leave_reason reason) { call(method_leave, VALUES(number(seat), number(reason))); }
 
 void match_message(uint32_t seat, uint32_t n, rookery_bytes data) {
-    JSValue input = plain_inputs_read(js, data.at, data.len);
+    JSValue input = checked(input_records_read(js, data.at, data.len));
     if (JS_IsUndefined(input)) call(method_message, VALUES(number(seat), number(n), payload(data)));
     else call(method_input, VALUES(number(seat), number(n), input));
 }
@@ -300,7 +300,7 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     backend = JS_GetPropertyStr(js, runner, "backend");
     if ((has_backend = JS_IsObject(backend))) backend_settled = JS_GetPropertyStr(js, backend, "settled");
     JSValue inputs = JS_GetPropertyStr(js, runner, "inputs");
-    if (JS_IsObject(inputs)) plain_inputs_prepare(js, JS_GetPropertyStr(js, inputs, "plain"));
+    if (JS_IsObject(inputs)) input_records_prepare(JS_GetPropertyStr(js, inputs, "records"));
     is_json = match_describe().codec == ROOKERY_JSON;
     rookery_call_is_over();
     is_in_match = true;

@@ -1,8 +1,9 @@
 // Checks clients' inputs against `static inputs`, and copies the fields that it names. No input makes it throw: it goes only as deep as the
-// schema, and looks at the length of a collection before its items. Numbers are not rounded, so a page predicts with what the match gets.
+// schema, and looks at the length of a collection before its items. Only `rounded()` numbers are rounded, as a page does before it predicts.
 
-import { fitOf, lengthOf, listed, rangeOf } from "./fitting.ts";
+import { fitOf, lengthOf, listed } from "./fitting.ts";
 import type { Host } from "./host.ts";
+import { declareInputs, type RecordStruct, rounderOf } from "./input-schema.ts";
 import type { Parts, Row, Type } from "./schema.ts";
 import { report, UNLOGGED } from "./trouble.ts";
 
@@ -19,19 +20,14 @@ const TEXT_SHOWN_MAX = 40;
 /** Returns the checked copy of a value of JSON, or `MISFIT`. */
 type Check = (value: unknown) => unknown;
 
-/** The kinds of fields that engine/plain_inputs.c reads, with its numbers. */
-const PLAIN_KINDS: Record<string, number | undefined> = { bool: 0, int: 1, fixed: 2, angle: 2, float: 2, double: 2, enum: 3 };
-
-/** A type of input for that file: an object with its properties in the order of a checked input's, and their fields. */
-type PlainType = [sample: Row, fields: [name: string, kind: number | undefined, least: number, most: number, values: string[]][]];
-
 export const MISFIT = Symbol();
 
 export class Inputs {
   /** Why the last input that was dropped did not fit. */
   reason = "";
-  /** The types of input that have only numbers, booleans and enums. */
-  readonly plain: PlainType[];
+  /** The types of input that are packed, for the manifest and for the engine. */
+  readonly schema: string;
+  readonly records: RecordStruct[];
   /** The field that did not fit. Its name is made of the schema's words alone, so no player can add to `#told`. */
   #place = "";
   #told: Set<string> | undefined;
@@ -42,7 +38,7 @@ export class Inputs {
     private readonly host: Pick<Host, "log">,
   ) {
     this.#check = this.#checkOf(type, "input");
-    this.plain = (type.parts.variants ?? []).map(plainOf).filter(([, fields]) => fields.every(([, kind]) => kind !== undefined));
+    [this.schema, this.records] = declareInputs((type.parts.variants ?? []).map(([key, variant]) => [tagsOf(key)[0], variant]));
   }
 
   /** None unless the class has a `t.tagged` in `static inputs`: it may use that name for something else. */
@@ -108,10 +104,16 @@ export class Inputs {
     if (kind === "map") return this.#mapOf(type, place);
     if (item || kind === "bytes") return this.#listOf(type, place);
     const [fits, wanted] = fitOf(type.parts, TEXT_MAX);
-    return (value) => {
+    const check: Check = (value) => {
       if (fits(value)) return value;
       const bound = boundNear(type.parts, value);
       return fits(bound) ? bound : this.#misfit(place, value, wanted);
+    };
+    if (!type.parts.isRounded) return check;
+    const round = rounderOf(type.parts);
+    return (value) => {
+      const checked = check(value);
+      return checked === MISFIT ? checked : round(checked as number);
     };
   }
 
@@ -200,17 +202,6 @@ function boundNear({ kind, min, max }: Parts, value: unknown): number | undefine
 /** The values of `type` that a key of `t.tagged` stands for. The key of a numeric enum's member cannot be told from a text of digits. */
 function tagsOf(key: string): (string | number)[] {
   return String(Number(key)) === key && Number.isFinite(Number(key)) ? [Number(key), key] : [key];
-}
-
-function plainOf([key, { parts }]: [string, Type]): PlainType {
-  const [tag] = tagsOf(key);
-  const [sample, fields]: PlainType = [{ type: tag }, []];
-  fields.push(typeof tag === "number" ? ["type", PLAIN_KINDS.int, tag, tag, []] : ["type", PLAIN_KINDS.enum, 0, 0, [tag]]);
-  for (const [name, field] of parts.fields ?? []) {
-    sample[name] = 0;
-    fields.push([name, PLAIN_KINDS[field.parts.kind], ...rangeOf(field.parts), [...(field.parts.values ?? [])]]);
-  }
-  return [sample, fields];
 }
 
 function isObject(value: unknown): value is Row {

@@ -515,6 +515,8 @@ export interface ValueSchema<V, S = V> extends Schema<V, S>, Rules<ValueSchema<V
 export interface NumberSchema<S = number> extends Schema<number, S>, Rules<NumberSchema<number | undefined>>, Defaults<number>, Bounds {
   /** Clients interpolate it, except over a change of more than `jump`. Steady movement takes fewer bytes. */
   smooth(options?: { jump?: number }): this;
+  /** In an input, a `t.float`, `t.fixed` or `t.angle` is rounded to its type, before the page predicts with it. It then takes fewer bytes. */
+  rounded(): this;
 }
 
 export interface StructSchema<V, S> extends Schema<V, S>, Rules<StructSchema<V, S | undefined>>, Defaults<Given<V>> {

@@ -80,8 +80,9 @@ export class Runner {
   describe(): unknown[] {
     const schema = this.synced && { state: JSON.stringify({ tables: this.synced.tables.tables }) };
     const backend = this.backend && { backend: this.backend.describe(this.logic) };
+    const inputs = this.inputs?.records[0] && { "packed-inputs": this.inputs.schema };
     const own = { scan: "cursor", sender: "module", "start-timer": String(START_TIMER) };
-    return manifestRow({ ...this.manifest, extra: { ...this.manifest.extra, ...own, ...schema, ...backend } });
+    return manifestRow({ ...this.manifest, extra: { ...this.manifest.extra, ...own, ...schema, ...inputs, ...backend } });
   }
 
   start(setup: SetupRow): string | undefined {
@@ -136,7 +137,7 @@ export class Runner {
     else this.input(seat, n, input);
   }
 
-  /** Takes the place of `message` for an input that the engine has read and checked (engine/plain_inputs.c). */
+  /** Takes the place of `message` for an input that the node has checked (engine/input_records.c). */
   input(seat: number, n: number, input: unknown): void {
     if (this.game.message) this.game.message(this.ctx, seat, input, n);
     else this.lacks("message", "input_misfit", `an input of seat ${seat}`);

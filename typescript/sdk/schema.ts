@@ -33,6 +33,7 @@ export interface Parts {
   /** The bounds of a number or of a length. */
   min?: number;
   max?: number;
+  isRounded?: boolean;
   rule?: Rule;
   historyMs?: number;
   isManual?: boolean;
@@ -55,7 +56,7 @@ export class Type {
   /** The other fields of a struct. */
   private readonly made: [string, Type][] = [];
   /** The fields of a struct that have numbers to round. */
-  private readonly rounded = new Map<string, Plan>();
+  private readonly plans = new Map<string, Plan>();
 
   constructor(parts: Parts) {
     this.parts = parts;
@@ -69,10 +70,10 @@ export class Type {
       if (!isShared) this.made.push([name, type]);
       else if (!isOptional) this.names.push(name);
     }
-    for (const [name, type] of parts.fields ?? []) if (type.round) this.rounded.set(name, planOf(type.parts, name));
+    for (const [name, type] of parts.fields ?? []) if (type.round) this.plans.set(name, planOf(type.parts, name));
     if (!step) return;
-    const { blank, names, made, rounded } = this;
-    natives.engine?.adopt(this, { step, rows: { ...step, plans: [...rounded.values()] }, blank, names, hasMade: made.length > 0 });
+    const { blank, names, made, plans } = this;
+    natives.engine?.adopt(this, { step, rows: { ...step, plans: [...plans.values()] }, blank, names, hasMade: made.length > 0 });
   }
 
   create(given?: unknown): unknown {
@@ -117,7 +118,7 @@ export class Type {
 
   stepRows(state: Row, change: (state: Row, ...rest: unknown[]) => unknown, ...rest: unknown[]): unknown {
     need(typeof change === "function", "stepRows takes the state, the step function, and then that function's arguments");
-    return stepRows(this.rounded, state, (watched) => change(watched, ...rest));
+    return stepRows(this.plans, state, (watched) => change(watched, ...rest));
   }
 
   /** The schema as nodes and clients get it. */
@@ -153,6 +154,12 @@ export class Type {
 
   max(max: number): Type {
     return this.bounded("max", max);
+  }
+
+  rounded(): Type {
+    const { kind } = this.parts;
+    need(["fixed", "angle", "float"].includes(kind), `rounded() is for t.fixed, t.angle and t.float, not for t.${kind}`);
+    return this.with({ isRounded: true });
   }
 
   smooth({ jump }: { jump?: number } = {}): Type {

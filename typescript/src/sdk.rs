@@ -35,6 +35,7 @@ pub static SDK: &[(&str, &str)] = files!(
     "globals.ts",
     "host.ts",
     "index.ts",
+    "input-schema.ts",
     "inputs.ts",
     "inspect.ts",
     "invocation.ts",

@@ -203,3 +203,7 @@ test("impossible inputs are refused with their reason", () => {
   assertThrows(() => new MockHost(Binary), "cannot be used with the codec binary");
   assertThrows(() => JSON.stringify(t.struct({ last: Inputs })), "has a t.tagged, which is only for inputs");
 });
+
+test("only numbers with steps can be rounded()", () => {
+  assertThrows(() => t.int().rounded(), "rounded() is for t.fixed, t.angle and t.float");
+});

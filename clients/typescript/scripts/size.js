@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 
 const BUNDLES = [
   ["@rookery/client", "dist/rookery.min.js", 19_400],
-  ["@rookery/client/state", "dist/rookery-state.min.js", 20_600],
+  ["@rookery/client/state", "dist/rookery-state.min.js", 21_700],
   ["@rookery/client/backend", "dist/rookery-backend.min.js", 2_900],
 ];
 for (const [name, file, max] of BUNDLES) {

@@ -16,7 +16,7 @@ const FIRST_URL = "http://one.test";
 // A transcript ends before a longer input, to keep the files small.
 const INPUT_MAX = 4000;
 
-type Folder = "session" | "state" | "drawing";
+type Folder = "session" | "state" | "drawing" | "inputs";
 
 export interface SessionStep {
   at: number;

@@ -549,7 +549,7 @@ impl Room {
         let mut snapshot = None;
         for stream in &mut self.streams {
             if let Some(state) = self.game.part().state() {
-                stream.complete_state(state, &mut snapshot);
+                stream.complete_state(state, self.game.module().inputs(), &mut snapshot);
             }
             if let Some(frame) = stream.take_frame(match_id, epoch, &self.head) {
                 let prev = frame.prev;

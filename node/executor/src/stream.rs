@@ -17,6 +17,7 @@ use rookery_protocol::peer::{DownFrame, HandedSeat, HandedStream, Item, MatchHea
 use rookery_protocol::{MatchId, NodeLife, Seat};
 use rookery_runtime::matches::machine::Step;
 use rookery_state::Replica;
+use rookery_state::inputs::InputSchema;
 
 /// The most bytes of steps in one frame. A snapshot takes the place of more, so that the frame stays a message of the mesh.
 const STEP_BYTES_MAX: usize = 1 << 20;
@@ -320,11 +321,11 @@ impl Stream {
     }
 
     /// Puts a snapshot before all waiting items unless the gateway has this state after them. `snapshot` is shared by the match's streams.
-    pub fn complete_state(&mut self, state: &Replica, snapshot: &mut Option<Bytes>) {
+    pub fn complete_state(&mut self, state: &Replica, inputs: Option<&InputSchema>, snapshot: &mut Option<Bytes>) {
         if self.lacks(state) {
             self.state_seq = Some(state.seq());
             self.items.retain(|item| !matches!(item, Item::Step(_)));
-            let snapshot = snapshot.get_or_insert_with(|| state.snapshot().into());
+            let snapshot = snapshot.get_or_insert_with(|| state.snapshot_with(inputs).into());
             self.items.insert(0, Item::Snapshot(snapshot.clone()));
         }
     }

@@ -7,6 +7,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use rookery_protocol::client::{Encoding, Request, ServerMessage, SessionOpen};
 use rookery_protocol::error::Refusal;
+use rookery_state::Damaged;
+use rookery_state::wire::ClientFrame;
 
 use super::limits::Class;
 use super::outbox::Outbox;
@@ -58,6 +60,14 @@ pub trait SessionHandle: Send + Sync + 'static {
         false
     }
 
+    /// Expands a frame with a packed input; none if the session has left its channel.
+    ///
+    /// # Errors
+    /// The frame is damaged. It is so again if it is given again.
+    fn unpack(&self, _channel: u64, _frame: &[u8]) -> Result<Option<StateFrame>, Damaged> {
+        Ok(None)
+    }
+
     /// Handles a frame of synced state. Its confirmation counts also if its input was refused for its rate.
     fn state_frame(self: &Arc<Self>, _frame: StateFrame) {}
 
@@ -87,6 +97,22 @@ pub struct StateFrame {
     pub input: Option<FrameInput>,
     /// The frame had a numbered input that was refused for its rate, and may come again after so many milliseconds.
     pub retry_ms: Option<u64>,
+}
+
+impl StateFrame {
+    /// Takes a frame that was read. `keep` returns its payload as bytes that outlive it.
+    pub fn new(read: ClientFrame<'_>, keep: impl FnOnce(&[u8]) -> Bytes) -> Self {
+        Self {
+            channel: read.channel,
+            received: read.received,
+            input: read.input.map(|input| FrameInput {
+                n: input.n,
+                seen_ms: input.seen_ms,
+                data: keep(input.payload),
+            }),
+            retry_ms: None,
+        }
+    }
 }
 
 /// An input in a frame of synced state.

@@ -13,14 +13,14 @@ use rookery_protocol::client::{
 };
 use rookery_protocol::error::Refusal;
 use rookery_state::Damaged;
-use rookery_state::wire::ClientFrame;
+use rookery_state::wire::{ClientFrame, packed_channel};
 use tokio::time::Instant;
 use tokio_tungstenite::tungstenite::error::Error as SocketError;
 use tokio_tungstenite::tungstenite::protocol::Message;
 
 use super::datagrams::link::Link;
 use super::framing::is_state;
-use super::host::{FrameInput, SessionHandle, SessionHost, SocketInfo, StateFrame};
+use super::host::{SessionHandle, SessionHost, SocketInfo, StateFrame};
 use super::limits::{Class, Limits, Refused};
 use super::outbox::Close;
 use super::settings::Settings;
@@ -140,24 +140,16 @@ impl<H: SessionHost> Intake<H> {
 
     /// Gives a frame of synced state to the session. Confirmations have no rate limit: a client whose last one was refused would get no more state.
     pub(super) fn state_frame(&mut self, bytes: &Bytes) -> Result<(), Damaged> {
-        let read = ClientFrame::read(bytes)?;
-        let mut frame = StateFrame {
-            channel: read.channel,
-            received: read.received,
-            input: None,
-            retry_ms: None,
+        // A packed input is read before it may be refused, because the next one builds on it.
+        let frame = match packed_channel(bytes).zip(self.session.as_ref()) {
+            Some((channel, session)) => session.unpack(channel, bytes)?,
+            None => Some(StateFrame::new(ClientFrame::read(bytes)?, |data| bytes.slice_ref(data))),
         };
-        if let Some(input) = read.input {
-            match self.admit(None, Class::Inputs, Rates::Player) {
-                Ok(()) => {
-                    frame.input = Some(FrameInput {
-                        n: input.n,
-                        seen_ms: input.seen_ms,
-                        data: bytes.slice_ref(input.payload),
-                    });
-                }
-                Err(retry_ms) => frame.retry_ms = (input.n > 0).then_some(retry_ms),
-            }
+        let Some(mut frame) = frame else { return Ok(()) };
+        if frame.input.is_some()
+            && let Err(retry_ms) = self.admit(None, Class::Inputs, Rates::Player)
+        {
+            frame.retry_ms = frame.input.take().filter(|input| input.n > 0).map(|_| retry_ms);
         }
         if let Some(session) = &self.session {
             session.state_frame(frame);

@@ -38,6 +38,7 @@ use rookery_protocol::client::{Encoding, JoinRole, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::Attachment;
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat, SessionId};
+use rookery_state::inputs::{InputSchema, Unpacker};
 use rookery_state::wire::{Frame, Kind};
 
 use self::hub::Hub;
@@ -113,6 +114,8 @@ struct JoinedMatch {
     seat: Option<Seat>,
     /// The channel of its synced state, from the first frame on. No two matches ever have the same, so a late input reaches no other match.
     channel: Option<u64>,
+    /// Reads the packed inputs of that channel, from the first offer on.
+    unpacker: Option<Arc<Mutex<Unpacker>>>,
 }
 
 impl std::fmt::Debug for Session {
@@ -246,6 +249,7 @@ impl Session {
                     link: Arc::clone(link),
                     seat: None,
                     channel: None,
+                    unpacker: None,
                 };
             }
             Some(_) => {}
@@ -257,6 +261,7 @@ impl Session {
                         link: Arc::clone(link),
                         seat: None,
                         channel: None,
+                        unpacker: None,
                     },
                 );
             }
@@ -419,6 +424,15 @@ impl Listener for Session {
             Some(joined) => *joined.channel.get_or_insert_with(take),
             None => take(),
         })
+    }
+
+    fn offer_packing(&self, channel: u64, schema: &Arc<InputSchema>) {
+        let offer = (self.matches().values_mut())
+            .find(|joined| joined.channel == Some(channel))
+            .map(|joined| joined.unpacker.get_or_insert_default().lock().offer(channel, schema));
+        if let Some(offer) = offer {
+            self.push_state(offer.into());
+        }
     }
 
     fn push_state(&self, frame: Bytes) -> bool {

@@ -11,6 +11,7 @@ use rookery_protocol::peer::WirePayload;
 use rookery_protocol::peer::admission::GatedMatch;
 use rookery_protocol::peer::last_view::LastView;
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
+use rookery_state::inputs::InputSchema;
 
 /// Where a player was transferred.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -92,6 +93,8 @@ pub trait Listener: Send + Sync + 'static {
     fn state_channel(&self, _match_id: MatchId) -> Option<u64> {
         None
     }
+    /// Tells the client that it may pack the inputs of a channel by this schema.
+    fn offer_packing(&self, _channel: u64, _schema: &Arc<InputSchema>) {}
     /// Queues a frame of synced state. Returns [`Listener::is_backed_up`].
     fn push_state(&self, frame: Bytes) -> bool {
         self.push(frame);

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use bytes::Bytes;
 use rookery_base::metrics::RateClass;
 use rookery_base::share::{self, RequestClass};
 use rookery_base::traces::TARGET;
@@ -18,6 +19,7 @@ use rookery_hosting::list::query_of;
 use rookery_protocol::client::{ChannelRequest, Payload, Request, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{ListQuery, Returning};
+use rookery_state::Damaged;
 use tracing::Instrument;
 
 use super::hub::Hub;
@@ -209,10 +211,21 @@ impl SessionHandle for Session {
         self.next_channel.is_some()
     }
 
+    fn unpack(&self, channel: u64, frame: &[u8]) -> Result<Option<StateFrame>, Damaged> {
+        let matches = self.matches();
+        let Some(joined) = matches.values().find(|joined| joined.channel == Some(channel)) else {
+            return Ok(None);
+        };
+        let mut unpacker = (joined.unpacker.as_ref())
+            .ok_or(Damaged("a packed input follows no offer"))?
+            .lock();
+        Ok(Some(StateFrame::new(unpacker.unpack(frame)?, Bytes::copy_from_slice)))
+    }
+
     fn state_frame(self: &Arc<Self>, frame: StateFrame) {
         let of_channel = |joined: &&JoinedMatch| joined.channel == Some(frame.channel);
-        let joined = self.matches().values().find(of_channel).cloned();
-        let Some((link, Some(seat))) = joined.map(|joined| (joined.link, joined.seat)) else {
+        let joined = (self.matches().values().find(of_channel)).map(|joined| (Arc::clone(&joined.link), joined.seat));
+        let Some((link, Some(seat))) = joined else {
             return;
         };
         let (mut link, now_ms) = (link.lock(), self.hub.context().now_ms());

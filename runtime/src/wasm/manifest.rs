@@ -1,6 +1,7 @@
 //! The manifest of a module (match.wit, `manifest`), and the check of its values. It is constant for a digest.
 
 use rookery_protocol::client::PayloadCodec;
+use rookery_state::inputs::{self, InputSchema};
 use rookery_state::steps::StepRule;
 use serde::{Deserialize, Serialize};
 
@@ -96,6 +97,16 @@ impl Manifest {
     /// The pace of its inputs; none if they are applied as they come.
     pub fn pace(&self) -> Option<StepRule> {
         StepRule::of_manifest(&self.extra, self.tick_hz).ok().flatten()
+    }
+
+    /// The schema of its inputs. With one that this version does not know, the module gets JSON, as it does on a node of 0.3.0.
+    pub(super) fn inputs(&self) -> Option<InputSchema> {
+        let text = self
+            .value(inputs::MANIFEST_KEY)
+            .filter(|_| self.codec == PayloadCodec::Json)?;
+        InputSchema::parse(text)
+            .inspect_err(|_| tracing::warn!(module = self.name, "inputs stay JSON: their schema cannot be read"))
+            .ok()
     }
 
     /// The declarations of its backend, as JSON.

@@ -10,6 +10,7 @@ use rookery_component::bounds::OutOfBounds;
 use rookery_protocol::client::PayloadCodec;
 use rookery_protocol::{Digest, MatchId};
 use rookery_state::Schema;
+use rookery_state::inputs::InputSchema;
 use rookery_state::schema::MANIFEST_KEY;
 use wasmparser::{ComponentTypeRef, Encoding, Parser, Payload, Validator};
 use wasmtime::component::{Component, HasSelf, Linker};
@@ -46,6 +47,7 @@ struct Inner {
     manifest: Manifest,
     initial_memory_bytes: u64,
     schema: Option<Arc<Schema>>,
+    inputs: Option<InputSchema>,
     has_backend: bool,
     has_join_gate: bool,
     capture: Result<Arc<Capture>, NotCapturable>,
@@ -159,6 +161,7 @@ impl Module {
                 template,
                 digest,
                 has_join_gate: has_backend && manifest.declares_join_gate(),
+                inputs: manifest.inputs(),
                 manifest,
                 initial_memory_bytes,
                 schema: schema.flatten(),
@@ -176,6 +179,11 @@ impl Module {
     /// The schema of its synced state, if it has one.
     pub fn schema(&self) -> Option<&Arc<Schema>> {
         self.inner.schema.as_ref()
+    }
+
+    /// The schema by which its inputs are packed and checked, if it has one.
+    pub fn inputs(&self) -> Option<&InputSchema> {
+        self.inner.inputs.as_ref()
     }
 
     /// Whether it imports backend.wit.

@@ -2,7 +2,7 @@
 //!
 //! A version, the schema, `seq` and time, the seats as in a step, the tables as in a view, each row's last movement, and maybe the histories.
 //! It is stored in databases and recordings, so a change needs a new version. The ages of the histories come last, where nodes of 0.2.0
-//! neither read nor write them.
+//! neither read nor write them. A snapshot for a gateway may be followed by the schema of the inputs, which nodes of 0.3.0 ignore.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use super::Replica;
 use super::history::History;
 use crate::bits::{Damaged, Reader, Writer};
+use crate::inputs::InputSchema;
 use crate::rows::{Decoder, write_added};
 use crate::schema::Schema;
 use crate::wire::Kind;
@@ -24,6 +25,13 @@ impl Replica {
         let mut out = self.write_rows();
         out.bit(false);
         out.into_bytes()
+    }
+
+    /// A snapshot that also tells the gateway how clients may pack their inputs.
+    pub fn snapshot_with(&self, inputs: Option<&InputSchema>) -> Vec<u8> {
+        let mut snapshot = self.snapshot();
+        snapshot.extend_from_slice(inputs.map_or("", InputSchema::text).as_bytes());
+        snapshot
     }
 
     fn with_history(&self) -> Vec<u8> {
@@ -78,6 +86,14 @@ impl Replica {
     /// # Errors
     /// The bytes are no snapshot of this version.
     pub fn from_snapshot(snapshot: &[u8]) -> Result<Replica, Damaged> {
+        Self::from_snapshot_with(snapshot).map(|(replica, _)| replica)
+    }
+
+    /// Reads a snapshot, and the schema of the inputs if it has one that this version knows.
+    ///
+    /// # Errors
+    /// The bytes are no snapshot of this version.
+    pub fn from_snapshot_with(snapshot: &[u8]) -> Result<(Replica, Option<InputSchema>), Damaged> {
         let mut bits = Reader::new(snapshot);
         if bits.byte()? != VERSION {
             return Err(Damaged("the snapshot is of a later version"));
@@ -111,7 +127,8 @@ impl Replica {
                 (replica.histories.iter_mut()).try_for_each(|history| history.read_ages(&mut bits))?;
             }
         }
-        Ok(replica)
+        let inputs = str::from_utf8(bits.rest()).ok();
+        Ok((replica, inputs.and_then(|text| InputSchema::parse(text).ok())))
     }
 }
 

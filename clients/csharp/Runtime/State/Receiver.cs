@@ -33,11 +33,15 @@ namespace Rookery.State
 
         /// <summary>How fast the node wants paced inputs to be made, and up to which match time.</summary>
         public (double Factor, double Until)? Pace { get; set; }
+
+        /// <summary>None until the node offers a schema of inputs.</summary>
+        public Packer? Packer { get; set; }
     }
 
     internal sealed class Receiver
     {
         private const FrameKind PaceKind = (FrameKind)5;
+        private const FrameKind OfferKind = (FrameKind)6;
         private const int PaceHoldsMs = 1000;
         private const int IsInput = 1;
         private const int HasTime = 2;
@@ -101,6 +105,12 @@ namespace Rookery.State
             {
                 paced.Pace = (Math.Clamp(reader.Varint(), 250, 2000) / 1000.0, paced.Copy.Time + PaceHoldsMs);
             }
+            // With an offer of a later version, inputs stay JSON.
+            if (kind == OfferKind && reader.Left > 8 && frame.Span[(int)(reader.At / 8) + 1] == '[' && channels.TryGetValue(number, out var offered))
+            {
+                var offer = reader.Bits(8);
+                offered.Packer = new Packer(number, offer, Json.Parse(Encoding.UTF8.GetString(frame.Span.Slice((int)(reader.At / 8)))));
+            }
             if (kind >= FrameKind.Schema || !channels.TryGetValue(number, out var channel)) return;
             var copy = channel.Copy;
             try
@@ -138,6 +148,15 @@ namespace Rookery.State
         public SeatInput Input(string match, Json data, double? shown)
         {
             var input = new SeatInput { Data = data };
+            if (ChannelOf(match) is { Packer: { } packer } packed && packer.Prepare(data))
+            {
+                input.Compact = n =>
+                {
+                    (packed.Told, packed.Confirmed) = (null, (packed.Copy.Frames, packed.Bytes));
+                    return packer.Pack(data, packed.Copy.Frames, n, shown is { } time ? (long?)Math.Floor(time + 0.5) : null);
+                };
+                return input;
+            }
             var payload = data.Kind == JsonKind.Bytes ? data.AsBytes() : Encoding.UTF8.GetBytes(data.ToString());
             if (ChannelOf(match) is { } channel && payload.Length <= CompactMax) input.Compact = n => Compact(channel, n, shown, payload);
             return input;

@@ -1,4 +1,4 @@
-// Replays clients/transcripts/state, as every client does.
+// Replays clients/transcripts/state and inputs, as every client does.
 
 using System;
 using System.Collections.Generic;
@@ -38,6 +38,27 @@ namespace Rookery.Tests.Synced
                 }
             }
             Check.That(states > 0, "there are transcripts");
+        }
+
+        [Test]
+        public static void InputsArePackedAsTheirTranscriptsSay()
+        {
+            var inputs = 0;
+            foreach (var transcript in Transcripts("inputs"))
+            {
+                var (stage, n) = (new Stage { Id = transcript["match"].AsString() }, 0);
+                foreach (var step in transcript["steps"].Items)
+                {
+                    if (step["in"].HasValue) stage.Receiver.HearFrame(Bytes(step["in"]));
+                    if (step["send"].AsStringOrNull() is not { } sent) continue;
+                    var input = stage.Receiver.Input(stage.Id, Json.Parse(sent), step["shown"].HasValue ? (double?)step["shown"].AsDouble() : null);
+                    var frame = input.Compact!(++n);
+                    Check.Equal(BitConverter.ToString(Bytes(step["packed"])), (frame[1] & 4) == 0 ? "" : BitConverter.ToString(frame), sent);
+                    Check.That(Json.Parse(step["predicted"].AsString(sent)).Equals(input.Data), $"{sent} is predicted as {input.Data}");
+                    inputs++;
+                }
+            }
+            Check.That(inputs > 400, $"{inputs} inputs");
         }
 
         [Test]
@@ -88,7 +109,7 @@ namespace Rookery.Tests.Synced
 
         internal static byte[] FromHex(string hex) => Enumerable.Range(0, hex.Length / 2).Select(at => Convert.ToByte(hex.Substring(2 * at, 2), 16)).ToArray();
 
-        private static IEnumerable<Json> Transcripts() => Directory.GetFiles(Path.Combine(Runner.Root, "clients/transcripts/state"), "*.json")
+        private static IEnumerable<Json> Transcripts(string folder = "state") => Directory.GetFiles(Path.Combine(Runner.Root, "clients/transcripts", folder), "*.json")
             .OrderBy(file => file, StringComparer.Ordinal).SelectMany(file => Json.Parse(File.ReadAllText(file)).Items);
 
         private static IDisposable Listen(World world, string table, List<Json> events) => world.On(

@@ -1,6 +1,7 @@
 //! The replay of `clients/transcripts`, which every client must pass. `docs/reference/clients.md` has the format.
 
 mod drawing;
+mod inputs;
 mod session;
 mod state;
 

@@ -8,11 +8,14 @@ import type { FrameReceiver, SeatInput } from "../port.js";
 import type { Reason } from "../refusal.js";
 import { Reader, writeVarint } from "./bits.js";
 import { Copy, SCHEMA, textOf, VIEW } from "./copy.js";
+import { OFFER, Packer } from "./packing.js";
 import { type Layout, layOut } from "./schema.js";
 
 const MARK = 0xc1;
 const PACE = 5;
 const PACE_HOLDS_MS = 1000;
+// The schema in an offer of this version begins so.
+const BRACKET = 0x5b;
 const INPUT = 1;
 const WITH_TIME = 2;
 const MATCH_ID_LENGTH = 26;
@@ -38,6 +41,8 @@ export interface Channel {
   confirmed: { frames: number; bytes: number };
   /** How fast the node wants paced inputs to be made, and up to which match time. */
   pace?: { factor: number; until: number };
+  /** None until the node offers a schema of inputs. */
+  packer?: Packer;
 }
 
 export class Receiver implements FrameReceiver {
@@ -85,6 +90,9 @@ export class Receiver implements FrameReceiver {
   /** Returns an input for the seat. `data` is bytes or a JSON value, and `shown` the match time on the player's screen. */
   input(match: string, data: unknown, shown: number | undefined): SeatInput {
     const channel = this.channelOf(match);
+    const packer = channel?.packer;
+    if (channel && packer?.prepare(data))
+      return { data, compact: (n) => packer.pack(data, noteConfirmed(channel), n, shown && Math.round(shown)) };
     const payload = data instanceof Uint8Array ? data : encode(JSON.stringify(data));
     if (!channel || payload.length > COMPACT_MAX) return { data };
     const compact = (n: number) =>
@@ -109,6 +117,8 @@ export class Receiver implements FrameReceiver {
     if (channel && kind === PACE) {
       channel.pace = { factor: Math.min(Math.max(reader.varint(), 250), 2000) / 1000, until: channel.copy.time + PACE_HOLDS_MS };
     }
+    if (channel && kind === OFFER && frame[reader.at / 8 + 1] === BRACKET)
+      channel.packer = new Packer(number, reader.bits(8), textOf(frame.subarray(reader.at / 8)));
     if (!channel || kind > SCHEMA) return;
     const { copy, match, confirmed } = channel;
     try {
@@ -137,11 +147,17 @@ export class Receiver implements FrameReceiver {
   }
 }
 
+/** Notes that a frame confirms all that has arrived on the channel, and returns how many frames that is. */
+function noteConfirmed({ confirmed, copy, bytes }: Channel): number {
+  confirmed.frames = copy.frames;
+  confirmed.bytes = bytes;
+  return copy.frames;
+}
+
 /** Returns a frame that confirms all that has arrived on the channel, and notes that it does. */
 function confirm(channel: Channel, flags = 0, numbers: number[] = [], payload: Uint8Array = new Uint8Array()): Uint8Array {
-  channel.confirmed = { frames: channel.copy.frames, bytes: channel.bytes };
   const head = [MARK];
-  for (const number of [channel.number * 8 + flags, channel.copy.frames, ...numbers]) writeVarint(number, head);
+  for (const number of [channel.number * 8 + flags, noteConfirmed(channel), ...numbers]) writeVarint(number, head);
   const frame = new Uint8Array(head.length + payload.length);
   frame.set(head);
   frame.set(payload, head.length);

@@ -14,6 +14,7 @@ use std::sync::Arc;
 use rookery_protocol::peer::UpBody;
 use rookery_protocol::peer::last_view::LastView;
 use rookery_protocol::{MatchId, NodeLife, Seat};
+use rookery_state::inputs::InputSchema;
 use rookery_state::{Puts, Replica, Schema, Sight};
 
 pub(super) use self::feed::Feed;
@@ -58,6 +59,7 @@ pub(super) fn send_view(session: &impl Listener, match_id: MatchId, view: &LastV
             match_id,
             codec,
             replica,
+            inputs: None,
             sight: Sight::default(),
         };
         let mut feed = feed.unwrap_or_else(|| Feed::new(session, match_id));
@@ -119,9 +121,9 @@ impl<L: Listener> MatchLink<L> {
         if (self.state.copy.as_ref()).is_some_and(|copy| copy.replica.is_at(snapshot)) {
             return;
         }
-        match Replica::from_snapshot(snapshot) {
-            Ok(replica) => {
-                self.replace_state(replica);
+        match Replica::from_snapshot_with(snapshot) {
+            Ok((replica, inputs)) => {
+                self.replace_state(replica, inputs);
                 self.state_changed(now_ms, uplink);
             }
             Err(error) => {
@@ -140,7 +142,7 @@ impl<L: Listener> MatchLink<L> {
         let inputs = self.seats.iter().map(|(seat, local)| (*seat, local.inputs.acked()));
         let moment = (seq.max(last.seq() + 1), last.at_ms());
         empty.commit(&Puts::default(), inputs, moment, &mut Vec::new());
-        self.replace_state(empty);
+        self.replace_state(empty, None);
         self.feed_last(now_ms);
         self.forget_state();
         self.seats.values_mut().for_each(|local| local.feed = None);
@@ -156,13 +158,14 @@ impl<L: Listener> MatchLink<L> {
         self.state.copy = None;
     }
 
-    fn replace_state(&mut self, replica: Replica) {
+    fn replace_state(&mut self, replica: Replica, inputs: Option<InputSchema>) {
         self.state.asked_at_ms = None;
         self.state.copy = self.head.as_ref().map(|head| {
             Box::new(StateCopy {
                 match_id: self.match_id,
                 codec: head.codec,
                 replica,
+                inputs: inputs.map(Arc::new),
                 sight: Sight::default(),
             })
         });

@@ -79,6 +79,8 @@ impl Match {
                     return CallResult::Stale;
                 }
                 let n = u32::try_from(*n).unwrap_or(u32::MAX);
+                let record = self.module.inputs().and_then(|inputs| inputs.record(data));
+                let data = record.as_ref().map_or(&data[..], |record| record.as_bytes());
                 self.call_guest(|guest, store| guest.call_message(store, *seat, n, data))
                     .into()
             }

@@ -12,17 +12,16 @@ let wasClicked = false;
 
 export function readControls(): Controls {
   const holds = (...codes: string[]): number => Number(codes.some((code) => keys.has(code)));
-  // Short numbers make short inputs.
-  const brief = (value: number, most: number): number => Math.round(Math.min(Math.max(value, -most), most) * 1000) / 1000;
+  const clamp = (value: number): number => Math.min(Math.max(value, -1), 1);
   const pull = Math.hypot(rightStick.x, rightStick.y);
   if (pull > 0) aim = Math.atan2(rightStick.y, rightStick.x);
   const fire = pull > 1 / 3 || isHeld || wasClicked || keys.has("Space");
   wasClicked = false;
   return {
     type: "fly",
-    x: brief(leftStick.x + holds("KeyD", "ArrowRight") - holds("KeyA", "ArrowLeft"), 1),
-    y: brief(leftStick.y + holds("KeyS", "ArrowDown") - holds("KeyW", "ArrowUp"), 1),
-    aim: brief(aim, Math.PI),
+    x: clamp(leftStick.x + holds("KeyD", "ArrowRight") - holds("KeyA", "ArrowLeft")),
+    y: clamp(leftStick.y + holds("KeyS", "ArrowDown") - holds("KeyW", "ArrowUp")),
+    aim,
     fire,
   };
 }

@@ -4,6 +4,7 @@
 #![deny(clippy::disallowed_methods)]
 
 use rookery_state::Damaged;
+use rookery_state::inputs::Packer;
 use rookery_state::wire::{CONFIRM_BYTES, CONFIRM_FRAMES, ClientFrame, Frame, Input, Kind};
 
 use super::super::Message;
@@ -12,6 +13,8 @@ use super::super::wire::Wire;
 #[derive(Debug, Default)]
 pub(in crate::machine) struct Channel {
     pub(in crate::machine) number: u64,
+    /// None until the node offers a schema of inputs.
+    pub(in crate::machine) packer: Option<Packer>,
     /// The frames since the schema.
     received: u64,
     unconfirmed_frames: usize,
@@ -57,6 +60,7 @@ impl Channel {
             received: self.received,
             input,
         };
-        wire.tell_server(Message::of_state_frame(frame.encode().into()));
+        let packed = input.and_then(|input| self.packer.as_mut()?.pack(self.received, input));
+        wire.tell_server(Message::of_state_frame(packed.unwrap_or_else(|| frame.encode()).into()));
     }
 }

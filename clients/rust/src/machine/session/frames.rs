@@ -5,6 +5,7 @@
 
 use rookery_protocol::ErrorCode;
 use rookery_state::Damaged;
+use rookery_state::inputs::Packer;
 use rookery_state::wire::{Frame, Kind, MARK, read_pace};
 
 use super::super::seat::Channel;
@@ -76,6 +77,13 @@ impl Session {
         let frame = Frame::read(bytes)?;
         let is_its = |channel: &Channel| channel.number == frame.channel;
         let Some(kind) = frame.kind else {
+            let mut channels = self.seats.values_mut().filter_map(|seat| seat.channel.as_mut());
+            // With an offer of a later version, inputs stay JSON.
+            if let Some(channel) = channels.find(|channel| is_its(channel))
+                && let Ok(Some(packer)) = Packer::of_offer(bytes)
+            {
+                channel.packer = Some(packer);
+            }
             let seat = self
                 .seats
                 .values()

@@ -3,7 +3,7 @@
 
 use rookery_client::Key;
 use rookery_client::machine::{
-    CallId, CompactInput, Effect, Input, Message, Places, RowEvent, Session, Subscription, SyncedCopy,
+    CallId, CompactInput, Effect, Input, Message, Places, RowEvent, SeatId, Session, Subscription, SyncedCopy,
 };
 use serde_json::{Value, json};
 
@@ -19,6 +19,24 @@ fn frames_of_synced_state_give_what_their_transcripts_say() {
     assert!(steps > 100, "{steps} steps");
 }
 
+/// A session with a seat in the transcript's match.
+pub(super) fn seated(transcript: &Value) -> (Session, SeatId, SyncedCopy) {
+    let mut session = Session::new(Places::new("http://one.test").unwrap(), 1).with_state();
+    let target = text(&transcript["match"]);
+    session.step(0, Input::Start);
+    let socket = session.socket();
+    let heard = |message: Value| Input::Heard(socket, message.try_into().unwrap());
+    session.step(0, Input::Connected(socket));
+    session.step(0, heard(json!({"type": "session.opened", "id": -1})));
+    let (call, message) = (CallId(0), Message::new("match.join").with_text("match", &target));
+    session.step(0, Input::Request { call, message });
+    let effects = session.step(0, heard(joined(json!({"id": -2, "match": target, "synced": true}))));
+    let [Effect::Joined { seat, joined, .. }] = &effects[..] else {
+        panic!("the session has no seat: {effects:?}")
+    };
+    (session, *seat, SyncedCopy::new(joined))
+}
+
 struct Replay {
     session: Session,
     copy: SyncedCopy,
@@ -30,24 +48,12 @@ struct Replay {
 
 impl Replay {
     fn new(transcript: &Value) -> Self {
-        let mut session = Session::new(Places::new("http://one.test").unwrap(), 1).with_state();
-        let target = text(&transcript["match"]);
-        session.step(0, Input::Start);
-        let socket = session.socket();
-        let heard = |message: Value| Input::Heard(socket, message.try_into().unwrap());
-        session.step(0, Input::Connected(socket));
-        session.step(0, heard(json!({"type": "session.opened", "id": -1})));
-        let (call, message) = (CallId(0), Message::new("match.join").with_text("match", &target));
-        session.step(0, Input::Request { call, message });
-        let effects = session.step(0, heard(joined(json!({"id": -2, "match": target, "synced": true}))));
-        let [Effect::Joined { seat, joined, .. }] = &effects[..] else {
-            panic!("the session has no seat: {effects:?}")
-        };
+        let (mut session, seat, copy) = seated(transcript);
         for call in (1..=INPUTS).map(CallId) {
             session.send_compact(
                 0,
                 CompactInput {
-                    seat: *seat,
+                    seat,
                     call,
                     data: ().into(),
                     shown_ms: None,
@@ -56,7 +62,7 @@ impl Replay {
         }
         Self {
             session,
-            copy: SyncedCopy::new(joined),
+            copy,
             settled: 0,
             listens: transcript["listens"].as_str().map(|table| (table.to_owned(), None)),
         }

@@ -1,8 +1,11 @@
 //! Sends one seat's client its frames of the synced state, and says when it has to wait.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use rookery_protocol::client::PayloadCodec;
 use rookery_protocol::{MatchId, Seat};
+use rookery_state::inputs::InputSchema;
 use rookery_state::{Pace, Replica, Sight, Viewer, wire};
 
 use super::allowance::{Allowance, PUBLISHED_ROW};
@@ -14,6 +17,7 @@ pub(super) struct StateCopy {
     pub(super) match_id: MatchId,
     pub(super) codec: PayloadCodec,
     pub(super) replica: Replica,
+    pub(super) inputs: Option<Arc<InputSchema>>,
     pub(super) sight: Sight,
 }
 
@@ -119,6 +123,7 @@ impl Feed {
             match_id,
             codec,
             replica,
+            inputs,
             sight,
         } = copy;
         match &mut self.receiver {
@@ -130,6 +135,9 @@ impl Feed {
                 let viewer = self.viewer.get_or_insert_with(|| {
                     let schema = wire::schema_frame(*channel, &match_id.to_string(), replica.schema().text());
                     session.push_state(schema.into());
+                    if let Some(inputs) = inputs {
+                        session.offer_packing(*channel, inputs);
+                    }
                     pace.restart();
                     Viewer::new(seat, *channel)
                 });
