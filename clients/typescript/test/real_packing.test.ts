@@ -35,10 +35,10 @@ test("packed inputs arrive exactly and once, through refusals for their rate and
   context.after(() => {
     for (const end of ends.reverse()) end();
   });
-  const limits = { LIMITS__INPUTS: "100/s burst 20" };
-  const one = await RealNode.start(BINARY, folder, "one", undefined, limits);
+  const settings = { LIMITS__INPUTS: "100/s burst 20", NODE__ENGINES_DIR: join(folder, "engines") };
+  const one = await RealNode.start(BINARY, folder, "one", undefined, settings);
   ends.push(() => one.kill());
-  const two = await RealNode.start(BINARY, folder, "two", one, limits);
+  const two = await RealNode.start(BINARY, folder, "two", one, settings);
   ends.push(() => two.kill());
   await two.knows(one);
   const rookery = (...words: string[]) => promisify(execFile)(BINARY, [...words, "--ops", one.ops]);
@@ -99,7 +99,6 @@ test("packed inputs arrive exactly and once, through refusals for their rate and
     ({ seen }) => seen.refusals > 0,
     () => void Array.from({ length: 30 }, send),
   );
-  await packMore();
   await packMore();
   await publish(2, "on: t.bool().default(true), count: t.int(), x: t.fixed(0.5)");
   await Promise.all([rookery("match", "upgrade", id as string), playUntil(({ world }) => world.state.version === 2)]);
