@@ -1,6 +1,7 @@
 // A player of Rookery. It sends what the TypeScript client sends for `world.send`: numbered compact inputs with the time shown, and
-// confirmations (docs/reference/protocol.md, "Synced state").
+// confirmations (docs/reference/protocol.md, "Synced state"). If the node offers it, the client's own encoder packs the steps.
 
+import { OFFER, Packer } from "../../../clients/typescript/src/state/packing.ts";
 import { Copy, Reader } from "./copy.ts";
 import { Player, post, type Row, type Rows, type Seating } from "./player.ts";
 
@@ -16,6 +17,7 @@ const CONFIRM_BYTES = 64 * 1024;
 export class RookeryPlayer extends Player {
   decodes = false;
   copy: Copy | undefined;
+  packer: Packer | undefined;
   answered: ((answer: Record<string, string>) => void) | undefined;
   channel = 0;
   timeMs = 0;
@@ -49,12 +51,17 @@ export class RookeryPlayer extends Player {
     this.opened = opened;
   }
 
+  get shownMs(): number {
+    return Math.max(0, this.timeMs - this.behindMs);
+  }
+
   send(input: ArrayLike<number>): void {
-    this.write(INPUT_WITH_TIME, [++this.inputs, Math.max(0, this.timeMs - this.behindMs)], input);
+    this.write(INPUT_WITH_TIME, [++this.inputs, this.shownMs], input);
   }
 
   step(controls: object): void {
-    this.send(Buffer.from(JSON.stringify(controls)));
+    if (this.packer?.prepare(controls)) this.transmit([], this.packer.pack(controls, this.confirm(), ++this.inputs, this.shownMs));
+    else this.send(Buffer.from(JSON.stringify(controls)));
   }
 
   keys(table: string): number[] {
@@ -89,6 +96,7 @@ export class RookeryPlayer extends Player {
       if (this.inputs > 0) throw new Error("the node began the state again during the game");
       this.confirmedFrames = this.framesBefore = this.frames;
       this.channel = head >> 3;
+      this.packer = undefined;
       if (this.decodes) this.copy = new Copy(JSON.parse(String(frame.subarray(reader.bit / 8 + MATCH_ID_BYTES))));
       return;
     }
@@ -96,6 +104,7 @@ export class RookeryPlayer extends Player {
       this.pace = reader.varint() / 1000;
       return;
     }
+    if (kind === OFFER) this.packer = new Packer(this.channel, reader.bits(8), String(frame.subarray(reader.bit / 8)));
     if (kind > PACE) return;
     const lastMs = this.timeMs;
     this.timeMs = (kind === VIEW ? 0 : lastMs) + reader.varint();
@@ -116,12 +125,17 @@ export class RookeryPlayer extends Player {
 
   write(flags: number, numbers: number[], payload: ArrayLike<number>): void {
     const bytes = [STATE];
-    for (let rest of [this.channel * 8 + flags, this.frames - this.framesBefore, ...numbers]) {
+    for (let rest of [this.channel * 8 + flags, this.confirm(), ...numbers]) {
       for (; rest > 127; rest >>>= 7) bytes.push((rest & 127) | 128);
       bytes.push(rest);
     }
     this.transmit(bytes, payload);
+  }
+
+  /** Notes that a message confirms all frames since the schema, and returns their number. */
+  confirm(): number {
     this.confirmedFrames = this.frames;
     this.unconfirmedBytes = 0;
+    return this.frames - this.framesBefore;
   }
 }
