@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use socket2::SockRef;
 use tokio::net::{TcpListener, TcpStream};
+#[cfg(target_os = "linux")]
+use {mio::unix::SourceFd, std::os::fd::AsRawFd};
 
 /// Whether a read that leaves room in its buffers has emptied the socket, and the next bytes bring an event. Otherwise only a read that
 /// says `WouldBlock` does: on Windows mio reports nothing more before that.
@@ -46,26 +48,53 @@ pub fn limit_unsent(stream: &TcpStream, bytes: u32) {
 }
 
 /// Lets the runtime watch a set of sockets that is polled by somebody else. Only for the [fast paths](crate::has_fast_paths).
+///
+/// The runtime watches a second set, whose only member is the first. There the alarm is muted in constant time. To add a set to another
+/// again would make Linux visit each of its sockets, under a lock for the whole system.
 pub struct SetAlarm {
     #[cfg(target_os = "linux")]
-    set: tokio::io::unix::AsyncFd<Arc<mio::Registry>>,
+    switch: tokio::io::unix::AsyncFd<mio::Poll>,
+    #[cfg(target_os = "linux")]
+    set: Arc<mio::Registry>,
+    #[cfg(target_os = "linux")]
+    interest: mio::Interest,
 }
 
 #[cfg(target_os = "linux")]
 impl SetAlarm {
     #[allow(unsafe_code)]
-    #[inline]
     pub fn new(set: &Arc<mio::Registry>) -> io::Result<Self> {
         use tokio::io::{Interest, unix::AsyncFd};
-        // SAFETY: a registry owns its descriptor, which stays the same and open while this clone lives.
-        let set = unsafe { AsyncFd::register_with_interest(Arc::clone(set), Interest::READABLE) }?;
-        Ok(Self { set })
+        let (switch, set, interest) = (mio::Poll::new()?, Arc::clone(set), mio::Interest::READABLE);
+        (switch.registry()).register(&mut SourceFd(&set.as_raw_fd()), mio::Token(0), interest)?;
+        // SAFETY: a `Poll` owns its descriptor, which stays the same and open while it lives.
+        let switch = unsafe { AsyncFd::register_with_interest(switch, Interest::READABLE) }?;
+        Ok(Self { switch, set, interest })
     }
 
     /// Waits until the set may have events.
     #[inline]
-    pub async fn wait(&self) -> io::Result<()> {
-        self.set.readable().await?.clear_ready();
+    pub async fn wait(&mut self) -> io::Result<()> {
+        self.watch(mio::Interest::READABLE)?;
+        self.switch.readable().await?.clear_ready();
+        Ok(())
+    }
+
+    /// Until the next wait, events wake no thread of the runtime.
+    pub fn mute(&mut self) {
+        // A set is never writable. After an error the alarm only goes on waking a thread.
+        if self.interest.is_readable() && self.watch(mio::Interest::WRITABLE).is_ok() {
+            // While its last event is not taken, unmuting would not report the next one.
+            let _ = (self.switch.get_mut()).poll(&mut mio::Events::with_capacity(1), Some(std::time::Duration::ZERO));
+        }
+    }
+
+    fn watch(&mut self, interest: mio::Interest) -> io::Result<()> {
+        if self.interest != interest {
+            let switch = self.switch.get_ref().registry();
+            switch.reregister(&mut SourceFd(&self.set.as_raw_fd()), mio::Token(0), interest)?;
+            self.interest = interest;
+        }
         Ok(())
     }
 }
@@ -77,9 +106,11 @@ impl SetAlarm {
     }
 
     /// Waits until the set may have events.
-    pub async fn wait(&self) -> io::Result<()> {
+    pub async fn wait(&mut self) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
+
+    pub fn mute(&mut self) {}
 }
 
 #[cfg(test)]
@@ -102,6 +133,33 @@ mod tests {
         while !port_was_closed(&asking).unwrap() {
             assert!(began.elapsed() < Duration::from_secs(10));
             std::thread::sleep(Duration::from_millis(2));
+        }
+    }
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn an_alarm_misses_no_event_whether_or_not_it_was_muted_meanwhile() {
+        let (mut set, mut events) = (mio::Poll::new().unwrap(), mio::Events::with_capacity(4));
+        let mut socket = mio::net::UdpSocket::bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        (set.registry()
+            .register(&mut socket, mio::Token(0), mio::Interest::READABLE))
+        .unwrap();
+        let mut alarm = SetAlarm::new(&Arc::new(set.registry().try_clone().unwrap())).unwrap();
+        for is_muted in [false, false, true, true, false] {
+            if is_muted {
+                alarm.mute();
+            }
+            socket.send_to(b"x", socket.local_addr().unwrap()).unwrap();
+            if is_muted {
+                let rung = tokio::time::timeout(Duration::from_millis(20), alarm.switch.readable());
+                assert!(rung.await.is_err());
+            }
+            tokio::time::timeout(Duration::from_secs(10), alarm.wait())
+                .await
+                .unwrap()
+                .unwrap();
+            set.poll(&mut events, Some(Duration::ZERO)).unwrap();
+            assert_eq!((events.iter().count(), socket.recv(&mut [0; 2]).unwrap()), (1, 1));
         }
     }
 

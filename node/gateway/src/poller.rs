@@ -180,13 +180,13 @@ impl SocketSet {
                 tokio::task::yield_now().await;
             } else if !pause.is_zero() {
                 // While the runtime watches the set, each event wakes a thread.
-                alarm = None;
+                alarm.iter_mut().for_each(SetAlarm::mute);
                 counters.gathered.inc();
                 counters.gather_pauses.observe(pause.as_secs_f64());
                 // Timers round up to a whole millisecond.
                 tokio::time::sleep_until(polled + pause).await;
             } else if is_stream {
-                alarm = None;
+                alarm.iter_mut().for_each(SetAlarm::mute);
                 // This is the shortest sleep: until the next whole millisecond of the runtime's clock.
                 tokio::time::sleep(Duration::from_micros(1)).await;
             } else if next_event(&mut alarm, &self.registry).await.is_err() {
