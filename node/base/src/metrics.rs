@@ -387,6 +387,11 @@ metrics! {
         "Steps in which a seat stood still because its paced input came up to 300 ms late.",
         &["module"],
     );
+    match_sent_to_slow: IntCounterVec = counters(
+        "rookery_match_sent_to_slow_thread_total",
+        "Times that a running match went to a low-priority thread because of long calls.",
+        &["module"],
+    );
     match_players_slowed: IntCounterVec = counters(
         "rookery_match_players_slowed_total",
         "Times that a player had to wait because the match logic kept failing on their inputs or joins.",
@@ -811,6 +816,7 @@ pub struct ModuleMetrics {
     pub paced_inputs: IntCounter,
     pub paced_wait_seconds: Counter,
     pub paced_missed: IntCounter,
+    pub sent_to_slow: IntCounter,
     pub players_slowed: IntCounter,
     pub players_removed: IntCounter,
     pub mail_refused: IntCounter,
@@ -889,6 +895,7 @@ impl Metrics {
             paced_inputs: self.match_paced_inputs.with_label_values(&[module]),
             paced_wait_seconds: self.match_paced_wait.with_label_values(&[module]),
             paced_missed: self.match_paced_missed.with_label_values(&[module]),
+            sent_to_slow: self.match_sent_to_slow.with_label_values(&[module]),
             players_slowed: self.match_players_slowed.with_label_values(&[module]),
             players_removed: self.match_players_removed.with_label_values(&[module]),
             mail_refused: self.match_mail_refused.with_label_values(&[module]),

@@ -17,6 +17,7 @@ mod parking;
 mod seats;
 mod shard;
 mod slow_places;
+mod waiting;
 mod worker;
 
 use std::collections::BTreeMap;

@@ -1,13 +1,14 @@
 //! What long calls have cost, by module, and what follows from it.
 //!
-//! A match whose call took long goes on at once, but on a slow thread, which gives way to all others (see
-//! [`Executor`](super::executor::Executor)). So the matches beside it are held up by the beginning of one such call. That is not enough:
+//! A long call holds up the matches beside it only until it gives way (see [`Executor`](super::executor::Executor)). That is not enough:
 //! whoever finds a message on which the match logic loops can send it to every match of the module again and again, and can create new
-//! matches for it. So the matches of a module share an account, with two rules:
+//! matches for it. So the matches of a module share an account, with these rules:
 //!
 //! - Their failing calls use a quarter of a processor, each counted with [`COUNTED_MAX`] at most. Half a second they may use ahead; then a
 //!   match whose call fails rests until the account is balanced, and no new match of the module is started before.
-//! - Ordinary threads give their long calls a hundredth of a processor. While they have had more, new matches begin on a slow thread.
+//! - Ordinary threads give their long calls a hundredth of a processor, and 50 ms ahead. While they have had more, a match that makes
+//!   such a call goes to a slow thread, and new matches begin there. On a busy machine players feel that, so one long call is no reason.
+//! - Long starts have such a share of their own. Beyond it matches only start on a slow thread, and play on an ordinary one.
 //!
 //! Invariant: matches of other modules never wait for it, and nobody rests longer than [`REST_MAX`].
 
@@ -35,6 +36,9 @@ const AHEAD_MAX: Duration = Duration::from_millis(500 * PARTS as u64);
 /// The same share on ordinary threads: 99 of 100 ticks of the other matches are on time.
 const ORDINARY_PARTS: u32 = 100;
 
+/// How far ahead of that share a module may be, unless one of its calls is cut off.
+const ORDINARY_AHEAD_MAX: Duration = Duration::from_millis(50 * ORDINARY_PARTS as u64);
+
 /// The longest time for which new matches of a module begin on the slow thread.
 const SUSPECTED_MAX: Duration = Duration::from_secs(60);
 
@@ -42,12 +46,20 @@ const SUSPECTED_MAX: Duration = Duration::from_secs(60);
 #[derive(Debug, Default)]
 pub struct Throttle(HashMap<Digest, Account>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Account {
     /// When the module's share of the slow thread has made up for all that was used.
     balanced_at: Duration,
-    /// The same for its share of ordinary threads.
-    suspected_until: Duration,
+    /// The same for its shares of ordinary threads, by [`Work`].
+    made_up_at: [Duration; 2],
+}
+
+/// The part of a match's life in which a call is made.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Work {
+    /// It is started or loaded, and nobody plays yet.
+    Start,
+    Play,
 }
 
 /// On which thread a call was cut off.
@@ -64,24 +76,28 @@ impl Throttle {
         account.balanced_at =
             (account.balanced_at.max(now) + cost.min(COUNTED_MAX) * PARTS).min(now + AHEAD_MAX + REST_MAX);
         if on == CutOn::Ordinary {
-            self.held_up(module, cost, now);
+            let at = &mut account.made_up_at[Work::Play as usize];
+            *at = (*at).max(now + ORDINARY_AHEAD_MAX);
+            self.held_up(module, cost.min(COUNTED_MAX), now);
         }
         self.rest(module, now)
     }
 
-    /// Adds a call for which other matches have waited so long.
+    /// Adds a call of a running match for which other matches have waited so long.
     pub fn held_up(&mut self, module: Digest, waited: Duration, now: Duration) {
-        let until = &mut self.account(module, now).suspected_until;
-        *until = ((*until).max(now) + waited * ORDINARY_PARTS).min(now + SUSPECTED_MAX);
+        self.count(module, Work::Play, waited, now);
+    }
+
+    /// Adds work for which other matches have waited so long.
+    pub(crate) fn count(&mut self, module: Digest, work: Work, waited: Duration, now: Duration) {
+        let at = &mut self.account(module, now).made_up_at[work as usize];
+        *at = ((*at).max(now) + made_up_after(waited)).min(now + ORDINARY_AHEAD_MAX + SUSPECTED_MAX);
     }
 
     fn account(&mut self, module: Digest, now: Duration) -> &mut Account {
         self.0
-            .retain(|_, account| account.balanced_at > now || account.suspected_until > now);
-        self.0.entry(module).or_insert(Account {
-            balanced_at: now,
-            suspected_until: now,
-        })
+            .retain(|_, account| account.balanced_at > now || account.made_up_at.iter().any(|at| *at > now));
+        self.0.entry(module).or_default()
     }
 
     /// For how much longer matches of the module rest whose calls are cut off now, and no new one may be started.
@@ -92,11 +108,26 @@ impl Throttle {
         })
     }
 
-    /// Until when new matches of the module begin on the slow thread, if they do now.
+    /// Until when new matches of the module, and those that make a long call now, stay on a slow thread.
     pub fn suspected_until(&self, module: Digest, now: Duration) -> Option<Duration> {
-        let until = self.0.get(&module)?.suspected_until;
+        self.overdrawn_until(module, Work::Play, now)
+    }
+
+    /// Whether a new match of the module is started on a slow thread.
+    pub(crate) fn starts_slowly(&self, module: Digest, now: Duration) -> bool {
+        let is_overdrawn = |work| self.overdrawn_until(module, work, now).is_some();
+        is_overdrawn(Work::Start) || is_overdrawn(Work::Play)
+    }
+
+    fn overdrawn_until(&self, module: Digest, work: Work, now: Duration) -> Option<Duration> {
+        let until = self.0.get(&module)?.made_up_at[work as usize].saturating_sub(ORDINARY_AHEAD_MAX);
         (until > now).then_some(until)
     }
+}
+
+/// The time in which a module's share of ordinary threads makes up for a call of this length.
+pub(crate) fn made_up_after(call: Duration) -> Duration {
+    SUSPECTED_MAX.min(call * ORDINARY_PARTS)
 }
 
 #[cfg(test)]
@@ -145,6 +176,27 @@ mod tests {
         assert_eq!(throttle.rest(B, BEGAN), Duration::ZERO);
         assert_eq!(throttle.add(B, CALL, CutOn::Slow, BEGAN + REST_MAX * 2), Duration::ZERO);
         assert_eq!(throttle.0.len(), 1, "balanced accounts are removed");
+    }
+
+    #[test]
+    fn long_calls_send_no_match_away_until_they_exceed_the_share() {
+        let first_suspected = |every_ms: u64| {
+            let mut throttle = Throttle::default();
+            (1..1_000).find(|call| {
+                let now = BEGAN + Duration::from_millis(call * every_ms);
+                throttle.held_up(A, CALL, now);
+                throttle.suspected_until(A, now).is_some()
+            })
+        };
+        assert_eq!([1_100, 16].map(first_suspected), [None, Some(5)]);
+    }
+
+    #[test]
+    fn long_starts_move_only_starts_to_the_slow_thread() {
+        let mut throttle = Throttle::default();
+        (0..100).for_each(|_| throttle.count(A, Work::Start, CALL, BEGAN));
+        assert!(throttle.starts_slowly(A, BEGAN) && !throttle.starts_slowly(B, BEGAN));
+        assert_eq!(throttle.suspected_until(A, BEGAN), None);
     }
 
     #[test]

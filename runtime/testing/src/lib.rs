@@ -211,6 +211,9 @@ impl Guest {
         for (interface, function, signature, name) in IMPORTS {
             wat += &format!("(import \"rookery:game/{interface}@1.0.0\" \"{function}\" (func {name} {signature}))\n");
         }
+        if matches!(self.extra, Some(["state", _])) {
+            wat += "(import \"rookery:state/tables@1.0.0\" \"put\" (func $put (param i32 i32 i32)))\n";
+        }
         if self.has_backend {
             wat += "(import \"rookery:backend/requests@1.0.0\" \"ask\" (func $ask (param i32 i32 i32)))\n";
         }
@@ -394,9 +397,11 @@ pub fn component_of(mut core: Vec<u8>) -> Vec<u8> {
     let mut push = |name, text| resolve.push_str(name, text).expect("it is valid");
     push("match.wit", include_str!("../../../wasm-sdk/wit/match.wit"));
     push("backend.wit", include_str!("../../../wasm-sdk/wit/backend.wit"));
+    push("state.wit", include_str!("../../../wasm-sdk/wit/state.wit"));
     // The component imports only what the core module does.
-    let both = "package test:guest; world guest { include rookery:game/match-logic@1.0.0; include rookery:backend/backed@1.0.0; }";
-    let package = push("guest.wit", both);
+    let all = "package test:guest; world guest { include rookery:game/match-logic@1.0.0; \
+               include rookery:state/synced@1.0.0; include rookery:backend/backed@1.0.0; }";
+    let package = push("guest.wit", all);
     let world = resolve.select_world(&[package], None).expect("the world is there");
     embed_component_metadata(&mut core, &resolve, world, StringEncoding::UTF8).expect("metadata");
     let encoder = ComponentEncoder::default().validate(true).module(&core);

@@ -31,8 +31,7 @@ pub(super) enum Command {
     },
     /// For the room of this match. It is queued while the match is frozen, throttled or busy.
     Room(MatchId, RoomCommand),
-    /// A paced input that has not woken the thread, with the thread's time at which it arrived. Such commands lead their inbox.
-    Step { from: NodeLife, up: Up, arrived_us: u64 },
+    Step(Step),
     /// About this match, for the thread itself. It is carried out at once, also while the match is frozen.
     Control(MatchId, ControlCommand),
     /// For every match whose home this thread is.
@@ -55,7 +54,7 @@ impl Command {
         match self {
             Self::Create { new, .. } => Some(new.origin.start().match_id),
             Self::Room(match_id, _) | Self::Control(match_id, _) | Self::One(match_id, _) => Some(*match_id),
-            Self::Step { up, .. } => Some(up.target),
+            Self::Step(step) => Some(step.up.target),
             // Those between the threads themselves.
             Self::Every(_) | Self::TakeIn(_) | Self::MayReturn(_) | Self::GiveBack(_) | Self::GivenBack(..) => None,
         }
@@ -63,8 +62,15 @@ impl Command {
 
     /// Whether its sender sends it again if it is lost.
     pub(super) fn is_resent(&self) -> bool {
-        matches!(self, Self::Step { .. }) || matches!(self, Self::Room(_, command) if command.is_resent())
+        matches!(self, Self::Step(_)) || matches!(self, Self::Room(_, command) if command.is_resent())
     }
+}
+
+/// An input that waits for a tick, with the thread's time at which it arrived.
+pub(crate) struct Step {
+    pub(super) from: NodeLife,
+    pub(super) up: Up,
+    pub(super) arrived_us: u64,
 }
 
 /// A command for each match that it concerns.

@@ -11,12 +11,12 @@ use rookery_cluster::directory::Tenure;
 use rookery_protocol::client::ListedMatch;
 use rookery_protocol::peer::{Up, UpBody};
 use rookery_protocol::{Digest, MatchId, NodeLife};
-use rookery_state::steps::StepRule;
 use tokio::sync::Notify;
 
-use super::command::{Command, RoomCommand};
+use super::command::{Command, RoomCommand, Step};
 use super::id_map::IdMap;
 use super::slow_places::SlowPlaces;
+use super::waiting::Waiting;
 use crate::last_views::LastViews;
 use crate::room::SaveHealth;
 use crate::seat_index::SeatIndex;
@@ -25,7 +25,7 @@ use crate::throttle::Throttle;
 /// Commands that wait for one thread. A full inbox refuses: a client's input is resent, a request is answered `unavailable`.
 const INBOX_MAX: usize = 65_536;
 
-/// Paced inputs that wait without waking their thread. One more wakes it: they are taken before ticks, and must not delay those.
+/// Inputs that wait without waking their thread. One more wakes it: they are taken before ticks, and must not delay those.
 pub(super) const STEPS_MAX: usize = 128;
 
 /// A live match, as the rest of this node reads it without asking its thread.
@@ -59,8 +59,8 @@ pub(super) struct Shard {
     pub(super) inbox: Mutex<Vec<Command>>,
     /// Set by the thread before it sleeps, so that only the first command has to wake it.
     pub(super) asleep: AtomicBool,
-    /// The paced matches for whose next tick the thread wakes by itself; see `worker/steps.rs`.
-    pub(super) paced: RwLock<IdMap<StepRule>>,
+    /// The matches with inputs that wait for a tick, for which the thread wakes by itself; see `worker/steps.rs`.
+    pub(super) waiting: RwLock<IdMap<Waiting>>,
     /// None before the thread runs, and while a slow one does not.
     pub(super) thread: Mutex<Option<Thread>>,
     /// When the sleeping thread wakes by itself, on the worker's clock.
@@ -79,28 +79,33 @@ pub(super) struct Shard {
 impl Shard {
     /// Queues a command; false if the inbox is full.
     pub(super) fn push(&self, command: Command) -> bool {
+        self.push_waking_at(0, command)
+    }
+
+    /// Queues a command, and wakes the thread if so many were there before it.
+    fn push_waking_at(&self, wakes_at: usize, command: Command) -> bool {
         let mut inbox = self.inbox.lock();
-        if inbox.len() >= INBOX_MAX {
+        let before = inbox.len();
+        if before >= INBOX_MAX {
             return false;
         }
         inbox.push(command);
         drop(inbox);
-        self.wake();
+        if before >= wakes_at {
+            self.wake();
+        }
         true
     }
 
-    /// Queues a gateway's message; false if the inbox is full. A step of a paced match lets the thread sleep: it waits for a tick anyway.
+    /// Queues a gateway's message; false if the inbox is full. An input that waits for a tick lets the thread sleep.
     pub(super) fn push_up(&self, from: NodeLife, up: Up, clock_start: Instant) -> bool {
-        if let UpBody::Input { data, .. } | UpBody::FrameInput { data, .. } = &up.body {
+        if let UpBody::Input { .. } | UpBody::FrameInput { .. } = &up.body {
             // Held until the step is queued. So a thread that takes the match out finds the step before it sleeps again.
-            let paced = self.paced.read();
-            if paced.get(&up.target).is_some_and(|rule| rule.is_step(data)) {
-                let mut inbox = self.inbox.lock();
-                if self.asleep.load(Ordering::Acquire) && inbox.len() < STEPS_MAX {
-                    let arrived_us = clock_start.elapsed().as_micros() as u64;
-                    inbox.push(Command::Step { from, up, arrived_us });
-                    return true;
-                }
+            let waiting = self.waiting.read();
+            if waiting.get(&up.target).is_some_and(|waiting| waiting.covers(&up.body)) {
+                // With the time at which the thread gets to it, the node's own delays would count as the client's jitter.
+                let arrived_us = clock_start.elapsed().as_micros() as u64;
+                return self.push_waking_at(STEPS_MAX, Command::Step(Step { from, up, arrived_us }));
             }
         }
         self.push(Command::Room(up.target, RoomCommand::Up { from, up }))

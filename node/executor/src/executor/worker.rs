@@ -3,7 +3,7 @@
 //! Here are a pass, how a room is stepped, and how its results leave. The files of `worker/` have the other methods of [`Worker`]:
 //! `commands` (what a command does), `pausing` (frozen matches, and matches whose lease has lapsed), `giving_way` (calls that take long),
 //! `away` (matches that go to a slow thread, and come back), `replicating` (matches with a copy on another node), `writes` (effects, and
-//! the end after them), `steps` (paced inputs, which wake nobody). `groups` says which matches tick together. `station` has the thread and the task that run a worker.
+//! the end after them), `steps` (inputs that wait for a tick, and wake nobody). `groups` says which matches tick together. `station` has the thread and the task that run a worker.
 
 mod away;
 mod commands;
@@ -297,7 +297,9 @@ impl Worker {
                 Some(_) | None => continue,
             };
             owned.wake_us = None;
-            if owned.is_paused(|| self.lease) || owned.is_blocked() {
+            self.apply_held(slot);
+            let waits = |owned: &Owned| owned.is_paused(|| self.lease) || owned.is_blocked() || owned.is_leaving;
+            if self.rooms[slot].as_deref().is_some_and(waits) {
                 // Only its replication goes on. The room's own wake-up is set again when it continues.
                 self.touch(slot);
             } else {
@@ -305,8 +307,8 @@ impl Worker {
                 let has_time = || clock_start.elapsed() < until;
                 self.step_room(slot, |room, now_ms, out| room.wake(now_ms, has_time, out));
                 self.apply_deferred(slot);
-                self.send_away();
             }
+            self.send_away();
         }
     }
 
@@ -358,6 +360,7 @@ impl Worker {
             .suspended_at_ms()
             .unwrap_or_else(|| owned.match_ms(began.as_micros() as u64));
         let mut effects = std::mem::take(&mut self.effects);
+        let work = owned.work();
         let result = self.giving_way(slot, &mut owned, |room| step(room, now_ms, &mut effects));
         let owned = self.rooms[slot].insert(owned);
         if !owned.dirty {
@@ -366,13 +369,13 @@ impl Worker {
         }
         let counts = owned.room.take_counts();
         self.clock = self.clock_start.elapsed();
+        let mut cpu = counts.cpu;
         if counts.events > 0 {
             let took = self.clock - began;
             self.tallies.count(owned.tally, &counts, took / counts.events as u32);
             if let Some(replicating) = &mut owned.replicating {
                 replicating.primary.took(took);
             }
-            let mut cpu = counts.cpu.max(counts.cut_cost);
             if owned.room.took(took) {
                 let (since, cpu_before) = (self.clock, thread_cpu_time());
                 owned.room.renew_base();
@@ -388,24 +391,23 @@ impl Worker {
                     self.groups.ticked(&mut owned.phase, began, took);
                 }
             }
-            if counts.cut_cost > Duration::ZERO || cpu > GIVE_WAY_AFTER {
-                let (module, mut throttle) = (owned.room.game().part().start().digest, self.threads.throttle());
-                if counts.cut_cost > Duration::ZERO {
-                    let rest = throttle.add(module, counts.cut_cost, CutOn::Slow, self.clock);
-                    owned.room.throttle(ended_ms, rest);
-                    self.tallies.rested(owned.tally, rest);
-                }
+            if counts.cut_cost > Duration::ZERO {
+                let module = owned.room.game().part().start().digest;
+                let on = match self.place {
+                    Place::Slow(_) => CutOn::Slow,
+                    Place::Home(_) | Place::Aside(_) => CutOn::Ordinary,
+                };
+                let rest = self.threads.throttle().add(module, counts.cut_cost, on, self.clock);
+                owned.room.throttle(ended_ms, rest);
+                self.tallies.rested(owned.tally, rest);
                 owned.away_until = Some(self.clock + AWAY_FOR);
-                if let Place::Home(_) = self.place {
-                    throttle.held_up(module, cpu, self.clock);
-                    if !std::mem::replace(&mut owned.is_leaving, true) {
-                        self.leaving.push(slot);
-                    }
-                }
             }
         }
         if let Some(replicating) = &mut owned.replicating {
             replicating.primary.hold(&owned.room, &mut effects);
+        }
+        if counts.cut_cost > Duration::ZERO || cpu > GIVE_WAY_AFTER || matches!(self.place, Place::Aside(_)) {
+            self.after_long_step(slot, work, cpu);
         }
         if self.clock - began > BRIEF {
             self.brief_from = self.clock + NOT_BRIEF_FOR;
@@ -591,15 +593,11 @@ impl Worker {
 
     /// Sets when a room is woken: at this time, or earlier for its replication.
     fn set_wake(&mut self, slot: usize, wake_us: Option<u64>) {
+        self.announce(slot, wake_us.is_some());
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
             return;
         };
         let now_us = self.clock.as_micros() as u64;
-        steps::announce(
-            owned,
-            &self.shard,
-            wake_us.is_some() && matches!(self.place, Place::Home(_)),
-        );
         let wake_us = replicating::wake_us(owned, now_us, wake_us);
         // A room that has more to do than fits into a turn goes behind all rooms that are due: its delay must not become theirs.
         let wake_us = wake_us.map(|wake_us| wake_us.max(now_us));
@@ -634,8 +632,8 @@ impl Worker {
     }
 
     fn take_room(&mut self, slot: usize) -> Option<Box<Owned>> {
-        let mut owned = self.rooms.get_mut(slot)?.take()?;
-        steps::announce(&mut owned, &self.shard, false);
+        self.announce(slot, false);
+        let owned = self.rooms.get_mut(slot)?.take()?;
         self.leased -= usize::from(owned.room.config().leased);
         self.by_id.remove(&owned.room.id());
         self.free.push(slot);

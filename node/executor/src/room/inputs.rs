@@ -5,11 +5,14 @@
 
 #![deny(clippy::disallowed_methods)]
 
+use std::time::Duration;
+
 use rookery_protocol::client::LeaveReason;
 use rookery_protocol::peer::{Item, Up, UpBody};
 use rookery_protocol::trouble::TroubleKind;
 use rookery_protocol::{NodeLife, PlayerId, Seat};
 use rookery_runtime::matches::event::{Amendment, Event, Outcome};
+use rookery_runtime::matches::part::HostPart;
 use rookery_state::steps::StepRule;
 
 use super::failed_inputs::{INPUT_DROPPED, INPUT_SLOWED, failure_of};
@@ -17,6 +20,9 @@ use super::pacing::{Due, Input, Offered, Pacing};
 use super::{Phase, Room, RoomEffect};
 
 const SLOWED: &str = "the seat is slowed down, because its calls keep failing";
+
+/// An input that was wrongly taken for quiet is late by up to a tick, so ticks must be this frequent.
+const HOLDING_TICK_HZ_MIN: u32 = 20;
 
 impl Room {
     pub(super) fn input(&mut self, now_ms: u64, from: &NodeLife, number: u64, input: Input, out: &mut Vec<RoomEffect>) {
@@ -66,6 +72,32 @@ impl Room {
     /// The pace of the match's inputs, if it has one.
     pub fn pace_rule(&self) -> Option<&StepRule> {
         self.pacing.as_ref().map(|pacing| pacing.rule())
+    }
+
+    /// Whether inputs that only change the match show with its next tick anyway, although they have no pace.
+    pub(crate) fn may_hold_inputs(&self) -> bool {
+        self.pacing.is_none() && self.head.synced && self.game.part().start().tick_hz >= HOLDING_TICK_HZ_MIN
+    }
+
+    /// Takes an input as [`Room::up`] does. If it reached the match, returns whether nothing came of it before the next tick, and its cost.
+    pub(crate) fn watched_input(
+        &mut self,
+        now_ms: u64,
+        from: &NodeLife,
+        up: Up,
+        out: &mut Vec<RoomEffect>,
+    ) -> Option<(bool, Duration)> {
+        let marks = |part: &HostPart| (part.last_seq(), part.next_wake_ms(), part.posted().len());
+        let part = self.game.part();
+        let (event_no, before) = (part.event_no(), (marks(part), out.len()));
+        self.up(now_ms.max(part.now_ms()), from, up, out);
+        let part = self.game.part();
+        let is_quiet = before == (marks(part), out.len())
+            && part.event_no() == event_no + 1
+            && self.applied.record.outcome == Outcome::Applied
+            && self.phase == Phase::Running
+            && !self.is_busy();
+        (part.event_no() > event_no).then_some((is_quiet, self.applied.cpu))
     }
 
     /// Puts a message into its seat's buffer, as of the time at which it arrived, if it is the seat's next paced input. This calls no

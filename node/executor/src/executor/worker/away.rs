@@ -1,4 +1,4 @@
-//! Matches that go to a slow thread because a call of theirs took too long, and come back.
+//! Matches that go to a slow thread because their calls take too long, and come back. [`crate::throttle`] says when.
 //!
 //! A match has one home for ever, and all that concerns it comes into the home's inbox. While the match is away its home passes
 //! everything on to the slow thread's inbox, in order, so nobody else needs to know where a match is. Listings, counts and the lane of its
@@ -7,7 +7,7 @@
 //! | from its home | from the slow thread | what it means |
 //! | --- | --- | --- |
 //! | `TakeIn` | | the match continues there; what comes for it from now on is passed on, behind this |
-//! | | `MayReturn` | it has behaved for [`AWAY_FOR`], or is over, or was not created |
+//! | | `MayReturn` | its time there has passed, or is over, or was not created |
 //! | `GiveBack` | | the last that is passed on: what comes from now on waits at home |
 //! | | `GivenBack` | the match, if it is still there; then what waited is carried out |
 //!
@@ -24,8 +24,9 @@ use super::owned::Parcel;
 use super::{Place, Worker};
 use crate::executor::command::{Command, EachMatch};
 use crate::executor::new_match::Origin;
+use crate::throttle::{Work, made_up_after};
 
-/// How long a match stays on the slow thread after its last call that took too long.
+/// How long a match stays on the slow thread after its last call that was cut off.
 pub(super) const AWAY_FOR: Duration = Duration::from_secs(60);
 
 /// Where a match is that is not at home.
@@ -84,8 +85,30 @@ impl Worker {
             return None;
         };
         let module = new.module.digest();
-        let is_suspected = || self.threads.throttle().suspected_until(module, self.clock).is_some();
+        let is_suspected = || self.threads.throttle().starts_slowly(module, self.clock);
         (self.slot(start.match_id).is_none() && is_suspected()).then_some(module)
+    }
+
+    /// Decides where a match goes on after a step that took so long, gave way or was cut off.
+    pub(super) fn after_long_step(&mut self, slot: usize, work: Work, cpu: Duration) {
+        let Some(owned) = &mut self.rooms[slot] else { return };
+        let (module, mut throttle) = (owned.room.game().part().start().digest, self.threads.throttle());
+        // A step that gave way was counted then.
+        if let Place::Home(_) = self.place {
+            throttle.count(module, work, cpu, self.clock);
+        }
+        let until = match (work, self.place) {
+            (Work::Start, _) => None,
+            (Work::Play, Place::Slow(_)) => Some(self.clock + made_up_after(cpu)),
+            (Work::Play, Place::Home(_) | Place::Aside(_)) => throttle.suspected_until(module, self.clock),
+        };
+        owned.away_until = owned.away_until.max(until);
+        if owned.away_until > Some(self.clock)
+            && let Place::Home(_) = self.place
+            && !std::mem::replace(&mut owned.is_leaving, true)
+        {
+            self.leaving.push(slot);
+        }
     }
 
     /// Sends the matches to the slow thread that have to leave.
@@ -100,6 +123,7 @@ impl Worker {
             }
             let (match_id, module) = (owned.room.id(), owned.room.game().part().start().digest);
             if let Some(parcel) = self.pack(slot) {
+                parcel.metrics.sent_to_slow.inc();
                 let slow = self.choose_slow(match_id, module);
                 self.threads.slow[slow].push_always(Command::TakeIn(parcel));
             }

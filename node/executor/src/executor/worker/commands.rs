@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 
 use rookery_base::metrics::ModuleMetrics;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::Down;
 use rookery_protocol::peer::insight::HeldState;
-use rookery_protocol::peer::{Down, Up};
 use rookery_protocol::{MatchId, NodeLife};
 use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::HostPart;
@@ -24,30 +24,6 @@ use crate::room::{Room, RoomEffect};
 pub(super) const WAITING_MAX: usize = 4_096;
 
 impl Worker {
-    /// Takes the steps that lead the commands of this pass.
-    pub(super) fn take_steps(&mut self) {
-        while let Some(step) = self.taken.pop_front_if(|next| matches!(next, Command::Step { .. })) {
-            self.handle(step);
-        }
-    }
-
-    /// Puts a step into its buffer. False if it must take the way of other messages.
-    pub(super) fn offer_step(&mut self, from: &NodeLife, up: &Up, arrived_us: u64) -> bool {
-        let Some(slot) = self.slot(up.target) else { return false };
-        let Some(owned) = &mut self.rooms[slot] else {
-            return false;
-        };
-        if owned.is_paused(|| self.lease) || owned.has_to_wait(self.clock) || !owned.deferred.is_empty() {
-            return false;
-        }
-        let mut effects = Vec::new();
-        let is_taken = (owned.room).offer_step(owned.match_ms(arrived_us), from, up, &mut effects);
-        if !effects.is_empty() {
-            self.perform(slot, &mut effects);
-        }
-        is_taken
-    }
-
     pub(super) fn handle(&mut self, command: Command) {
         let command = match &command {
             // Nearly always.
@@ -63,11 +39,7 @@ impl Worker {
     fn carry_out(&mut self, command: Command) {
         match command {
             Command::Room(match_id, command) => self.route(match_id, command),
-            Command::Step { from, up, arrived_us } => {
-                if !self.offer_step(&from, &up, arrived_us) {
-                    self.route(up.target, RoomCommand::Up { from, up });
-                }
-            }
+            Command::Step(step) => self.offer_step(step),
             Command::Control(match_id, command) => self.control(match_id, command),
             Command::Create { new, reply } => {
                 let match_id = new.origin.start().match_id;
@@ -110,6 +82,7 @@ impl Worker {
 
     /// What a command for every match does to one.
     fn each(&mut self, slot: usize, command: &EachMatch) {
+        self.apply_held(slot);
         match command {
             EachMatch::Ownership(input) => self.ownership(slot, (**input).clone()),
             EachMatch::Node(event) => self.deliver(slot, RoomCommand::Node(event.clone())),
@@ -154,7 +127,7 @@ impl Worker {
     }
 
     /// Delivers a command to the room of this match, or answers it if the match is not here.
-    fn route(&mut self, match_id: MatchId, command: RoomCommand) {
+    pub(super) fn route(&mut self, match_id: MatchId, command: RoomCommand) {
         if let RoomCommand::Answer { epoch, id, .. } = command
             && !self.performed(match_id, epoch, id)
         {
@@ -217,6 +190,7 @@ impl Worker {
 
     /// Applies a command to a room, or queues it while the match is frozen or has to wait.
     pub(super) fn deliver(&mut self, slot: usize, command: RoomCommand) {
+        self.apply_held(slot);
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
             return;
         };
@@ -259,9 +233,7 @@ impl Worker {
 
     fn apply(&mut self, slot: usize, command: RoomCommand) {
         match command {
-            RoomCommand::Up { from, up } => {
-                self.finish_and_step(slot, |room, now_ms, out| room.up(now_ms, &from, up, out));
-            }
+            RoomCommand::Up { from, up } => self.apply_up(slot, &from, up, None),
             RoomCommand::Answer { id, answer, .. } => {
                 self.finish_and_step(slot, |room, now_ms, out| room.answer(now_ms, id, answer, out));
             }
@@ -312,7 +284,7 @@ impl Worker {
 
     /// Carries out a command for the thread itself about one of its matches.
     fn control(&mut self, match_id: MatchId, command: ControlCommand) {
-        let slot = self.slot(match_id);
+        let slot = self.slot(match_id).inspect(|slot| self.apply_held(*slot));
         let Some(command) = self.unless_swapping(slot, command) else {
             return;
         };

@@ -18,12 +18,13 @@ use rookery_protocol::{Digest, MatchId};
 use rookery_runtime::wasm::give_way::{GIVE_WAY_AFTER, on_long_call};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-use super::away::{AWAY_FOR, Away};
+use super::away::Away;
 use super::owned::Owned;
 use super::station::Station;
 use super::tallies::TallyIndex;
 use super::{NOT_BRIEF_FOR, Place, Worker};
 use crate::room::Room;
+use crate::throttle::Work;
 
 /// Time for another thread to take over the tasks of this one.
 const TAKEN_OVER_WITHIN: Duration = Duration::from_micros(100);
@@ -49,6 +50,7 @@ struct Stepped {
     module: Digest,
     tally: TallyIndex,
     is_leased: bool,
+    work: Work,
 }
 
 impl Worker {
@@ -81,6 +83,7 @@ impl Worker {
             module: start.digest,
             tally: owned.tally,
             is_leased,
+            work: owned.work(),
         };
         std::mem::swap(self, &mut *home);
         HOME.set(Some(Home::Here(home, stepped)));
@@ -98,7 +101,7 @@ impl Worker {
                 self.check_fence();
                 owned.tally = self.tallies.of(owned.room.module(), *metrics);
                 (owned.dirty, owned.wake_us, owned.announced) = (false, None, None);
-                (owned.is_leaving, owned.away_until) = (true, Some(self.clock + AWAY_FOR));
+                owned.is_leaving = true;
             }
         }
         result
@@ -107,18 +110,21 @@ impl Worker {
     /// Continues without the room that is being stepped, until that is given back.
     fn leave_behind(&mut self, room: &Stepped) {
         self.by_id.remove(&room.match_id);
-        self.shard.paced.write().remove(&room.match_id);
+        self.shard.waiting.write().remove(&room.match_id);
         self.free.push(room.slot);
         self.leased -= usize::from(room.is_leased);
         self.away.insert(room.match_id, Away::Returning(VecDeque::new()));
         self.read_clock();
         self.brief_from = self.clock + NOT_BRIEF_FOR;
-        self.threads.throttle().held_up(room.module, GIVE_WAY_AFTER, self.clock);
+        (self.threads.throttle()).count(room.module, room.work, GIVE_WAY_AFTER, self.clock);
         self.begin_giving_way(self.station.clone());
     }
 
     /// The last that a stand-in does.
     pub(super) fn end_aside(mut self, match_id: MatchId) {
+        for owned in self.rooms.iter_mut().flatten() {
+            owned.is_leaving = owned.away_until.is_some_and(|until| until > self.clock);
+        }
         self.give_back(match_id);
         self.flush();
     }

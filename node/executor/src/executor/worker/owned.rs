@@ -8,7 +8,6 @@ use rookery_cluster::directory::Tenure;
 use rookery_protocol::NodeLife;
 use rookery_protocol::client::ListedMatch;
 use rookery_protocol::peer::MatchView;
-use rookery_state::steps::StepRule;
 use rookery_store::Save;
 
 use super::groups::Phase;
@@ -16,19 +15,23 @@ use super::replica_state::Replicating;
 use super::tallies::TallyIndex;
 use super::writes::Writes;
 use crate::executor::callbacks::Callbacks;
-use crate::executor::command::RoomCommand;
+use crate::executor::command::{RoomCommand, Step};
 use crate::executor::shard::{Listing, Shard};
+use crate::executor::waiting::Waiting;
 use crate::fence::Holds;
 use crate::primary::Primary;
 use crate::room::{BackupRule, Room, SavedState};
+use crate::throttle::Work;
 
 /// One match of a thread.
 pub(super) struct Owned {
     pub(super) room: Room,
     /// How the match's time lies on the thread's.
     pub(super) phase: Phase,
-    /// The pace under which the match stands in [`Shard::paced`].
-    pub(super) announced: Option<StepRule>,
+    /// The match's entry in [`Shard::waiting`].
+    pub(super) announced: Option<Waiting>,
+    /// Quiet inputs that wait for the next tick.
+    pub(super) held: Vec<Step>,
     /// None for a match that has no backup to get, and was never asked to move.
     pub(super) replicating: Option<Box<Replicating>>,
     /// The epoch under which the match came to this node. Each new backup means a later one.
@@ -56,7 +59,7 @@ pub(super) struct Owned {
     backfill_seats: Option<u32>,
     /// Where its module is counted.
     pub(super) tally: TallyIndex,
-    /// A call took too long here: the match goes to a slow thread next.
+    /// A call took too long here: the match takes no commands until it has left this thread.
     pub(super) is_leaving: bool,
     /// Until when it stays on the slow thread; none once that thread has said that it may return.
     pub(super) away_until: Option<Duration>,
@@ -79,6 +82,7 @@ impl Owned {
             unlisted_under: None,
             phase: Phase::new(now_us, began_ms, room.game().part().start().tick_hz),
             announced: None,
+            held: Vec::new(),
             room,
             frozen: None,
             deferred: VecDeque::new(),
@@ -127,6 +131,11 @@ impl Owned {
                 Some(primary) => !primary.machine().may_speak(lease().at(0)),
                 None => lease() != Holds::ForAll,
             }
+    }
+
+    /// The account on which its next step counts if it takes long.
+    pub(super) fn work(&self) -> Work {
+        if self.room.is_open() { Work::Play } else { Work::Start }
     }
 
     pub(super) fn primary(&self) -> Option<&Primary> {

@@ -1,23 +1,118 @@
-//! Paced inputs reach their buffers without a pass of their own. While the thread sleeps they collect in its inbox, each with the time
-//! at which it arrived (`Shard::push_up`), and the next pass takes them before its ticks.
+//! Inputs that wait for a tick need no pass of their own: paced ones, and quiet ones (`../waiting.rs`). They collect in the thread's inbox, each
+//! with the time at which it arrived (`Shard::push_up`), and the next pass takes them before its ticks. A paced input goes into its seat's
+//! buffer. A quiet one is held beside its room, and applied as of its arrival before anything else happens to the room.
 //!
-//! Invariants: a match stands in `Shard::paced` only while it has a wake-up on this thread, so no step waits beyond its tick. Steps keep
-//! their order with all other commands.
+//! Invariants: a match stands in `Shard::waiting` only while it has a wake-up on this thread, so no input waits beyond its tick. These
+//! inputs keep their order with all other commands.
 
-use super::owned::Owned;
-use crate::executor::shard::Shard;
+use rookery_protocol::NodeLife;
+use rookery_protocol::peer::Up;
 
-/// Tells gateways' tasks whether steps of this match may wait for its thread, which they may if the room `will_wake` there.
-pub(super) fn announce(owned: &mut Owned, shard: &Shard, will_wake: bool) {
-    let rule = (owned.room.pace_rule()).filter(|_| will_wake && owned.room.match_end().is_none());
-    if rule == owned.announced.as_ref() {
-        return;
+use super::{PASS, Place, Worker};
+use crate::executor::command::{Command, RoomCommand, Step};
+use crate::executor::waiting::{Waiting, kind_of};
+
+/// The most quiet inputs that are held for one room, since its tick waits for them.
+const HELD_MAX: usize = 16;
+
+impl Worker {
+    /// Tells gateways' tasks which inputs of this match may wait for its thread: none unless the room `will_wake` there.
+    pub(super) fn announce(&mut self, slot: usize, will_wake: bool) {
+        let Some(Some(owned)) = self.rooms.get_mut(slot) else {
+            return;
+        };
+        let room = &owned.room;
+        let ticks_here = will_wake && matches!(self.place, Place::Home(_)) && room.match_end().is_none();
+        let rule = room.pace_rule().filter(|_| ticks_here);
+        let kinds = (ticks_here && room.may_hold_inputs()).then(|| self.tallies.kinds(owned.tally).waiting());
+        owned.announced = match (&owned.announced, rule, kinds.flatten()) {
+            (Some(Waiting::Paced(told)), Some(rule), _) if told == rule => return,
+            (Some(Waiting::Quiet(told)), _, Some(kinds)) if *told == kinds => return,
+            (None, None, None) => return,
+            (_, rule, kinds) => rule.cloned().map(Waiting::Paced).or(kinds.map(Waiting::Quiet)),
+        };
+        match owned.announced.clone() {
+            Some(waiting) => self.shard.waiting.write().insert(room.id(), waiting),
+            None => self.shard.waiting.write().remove(&room.id()),
+        };
     }
-    owned.announced = rule.cloned();
-    match rule {
-        Some(rule) => shard.paced.write().insert(owned.room.id(), rule.clone()),
-        None => shard.paced.write().remove(&owned.room.id()),
-    };
+
+    /// Takes the steps that lead the commands of this pass.
+    pub(super) fn take_steps(&mut self) {
+        for _ in 0..PASS {
+            let is_in_time = !self.is_turn_over();
+            match (self.taken).pop_front_if(|next| is_in_time && matches!(next, Command::Step(_))) {
+                Some(step) => self.handle(step),
+                None => return,
+            }
+        }
+    }
+
+    /// Has an input wait for its tick, or else sends it the way of other messages.
+    pub(super) fn offer_step(&mut self, step: Step) {
+        if let Some(slot) = self.slot(step.up.target).filter(|slot| self.takes_inputs(*slot))
+            && let Some(owned) = &mut self.rooms[slot]
+        {
+            if let Some(quiet @ Waiting::Quiet(_)) = &owned.announced
+                && quiet.covers(&step.up.body)
+            {
+                owned.held.push(step);
+                if owned.held.len() == HELD_MAX {
+                    self.apply_held(slot);
+                }
+                return;
+            }
+            let (arrived_ms, mut effects) = (owned.match_ms(step.arrived_us), Vec::new());
+            let is_taken =
+                owned.held.is_empty() && owned.room.offer_step(arrived_ms, &step.from, &step.up, &mut effects);
+            if !effects.is_empty() {
+                self.perform(slot, &mut effects);
+            }
+            if is_taken {
+                return;
+            }
+        }
+        let Step { from, up, .. } = step;
+        self.route(up.target, RoomCommand::Up { from, up });
+    }
+
+    /// Applies the quiet inputs that are held for a room.
+    pub(super) fn apply_held(&mut self, slot: usize) {
+        let held = match self.rooms.get_mut(slot) {
+            Some(Some(owned)) if !owned.held.is_empty() => std::mem::take(&mut owned.held),
+            _ => return,
+        };
+        for Step { from, up, arrived_us } in held {
+            match self.takes_inputs(slot) {
+                true => self.apply_up(slot, &from, up, Some(arrived_us)),
+                false => self.route(up.target, RoomCommand::Up { from, up }),
+            }
+        }
+    }
+
+    /// Gives a gateway's message to its room, and learns from it which inputs are quiet.
+    pub(super) fn apply_up(&mut self, slot: usize, from: &NodeLife, up: Up, arrived_us: Option<u64>) {
+        let Some(Some(owned)) = self.rooms.get(slot) else {
+            return;
+        };
+        let Some(kind) = owned.room.may_hold_inputs().then(|| kind_of(&up.body)).flatten() else {
+            self.finish_and_step(slot, |room, now_ms, out| room.up(now_ms, from, up, out));
+            return;
+        };
+        let arrived_ms = arrived_us.map_or(u64::MAX, |arrived_us| owned.match_ms(arrived_us));
+        let seen = self.finish_and_step(slot, |room, now_ms, out| {
+            room.watched_input(now_ms.min(arrived_ms), from, up, out)
+        });
+        if let (Some((was_quiet, cost)), Some(owned)) = (seen.flatten(), &self.rooms[slot]) {
+            self.tallies.kinds(owned.tally).count(kind, was_quiet, cost);
+        }
+    }
+
+    fn takes_inputs(&self, slot: usize) -> bool {
+        self.rooms[slot].as_ref().is_some_and(|owned| {
+            !owned.is_paused(|| self.lease) && !owned.has_to_wait(self.clock) && owned.deferred.is_empty()
+        })
+    }
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use prometheus::IntGauge;
 use prometheus::local::LocalHistogram;
 use rookery_base::metrics::ModuleMetrics;
 
+use crate::executor::waiting::QuietKinds;
 use crate::room::Counts;
 
 /// The place of a module in [`Tallies`].
@@ -29,6 +30,7 @@ struct Tally {
     tick_late_seconds: LocalHistogram,
     /// Events since the last publication.
     events: u64,
+    kinds: QuietKinds,
 }
 
 impl Tallies {
@@ -42,6 +44,7 @@ impl Tallies {
             tick_late_seconds: metrics.tick_late_seconds.local(),
             metrics,
             events: 0,
+            kinds: QuietKinds::default(),
         });
         self.by_module.insert(module.to_owned(), index);
         index
@@ -49,6 +52,10 @@ impl Tallies {
 
     pub(super) fn metrics(&self, index: TallyIndex) -> &ModuleMetrics {
         &self.tallies[index.0].metrics
+    }
+
+    pub(super) fn kinds(&mut self, index: TallyIndex) -> &mut QuietKinds {
+        &mut self.tallies[index.0].kinds
     }
 
     /// The gauge of the module's matches.

@@ -126,3 +126,19 @@ async fn a_command_for_every_match_reaches_those_behind_a_long_call() {
     assert_eq!([events(1).await, events(3).await], before.map(|events| events + 1));
     is_cut_later(executor, recorder).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_match_stays_on_its_ordinary_thread_after_a_long_start_and_one_long_call() {
+    // To grow by 9 MiB gives way at once.
+    let grow = "(drop (memory.grow (i32.const 144))) (call $ok)";
+    let guest = Guest::new("odd").ticking(1).extra("paced-hz", "1");
+    let (executor, recorder) = beside(guest.on("start", grow).on("join", grow)).await;
+    assert!(executor.up(life(), join(2)));
+    heard(&recorder, 2, |item| matches!(item, Item::Output(_))).await;
+    executor.view(id(2)).await.expect("it is back");
+    // Only a match at home is announced. A stay of a minute would outlast the wait.
+    let home = Arc::clone(&executor.threads.homes()[0]);
+    let is_home = until(move || home.waiting.read().contains_key(&id(2)));
+    tokio::time::timeout(Duration::from_secs(30), is_home).await.unwrap();
+    tokio::task::spawn_blocking(move || executor.stop()).await.unwrap();
+}

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use rookery_base::metrics::Metrics;
 use rookery_protocol::MatchId;
+use rookery_protocol::output::Body;
 use rookery_protocol::peer::{Down, Item, Up, UpBody};
 use rookery_runtime::wasm::{Engine, EngineConfig};
 use rookery_test_guest::Guest;
@@ -17,13 +18,14 @@ use crate::executor::command::Command;
 use crate::executor::command::ControlCommand;
 use crate::executor::shard::STEPS_MAX;
 use crate::executor::tests::{Recorder, join, life, new_match};
+use crate::executor::waiting::TRIAL_INPUTS;
 use crate::executor::worker::Place;
 use crate::executor::worker::Worker;
 use crate::fence::Fence;
 
 const MATCH: MatchId = MatchId::from_u128(1);
 
-/// A sleeping thread with one match of 1 Hz and its player.
+/// A sleeping thread with one match and its player.
 struct Sleeper {
     executor: Executor,
     worker: Worker,
@@ -37,6 +39,10 @@ impl Sleeper {
         if is_paced {
             guest = guest.extra("paced-hz", "1");
         }
+        Self::of(&guest)
+    }
+
+    fn of(guest: &Guest) -> Self {
         let engine = Engine::new(EngineConfig::default()).unwrap();
         let (module, metrics) = (engine.compile(&guest.component()).unwrap(), Metrics::new());
         let (executor, recorder) = (Executor::new(1), Recorder::new(&metrics));
@@ -80,6 +86,24 @@ impl Sleeper {
         self.worker.shard.asleep.load(Ordering::Acquire)
     }
 
+    /// Sends an input in a frame. Returns whether the thread still sleeps.
+    fn send_in_frame(&self, n: u64, data: &'static str) -> bool {
+        let body = UpBody::FrameInput {
+            seat: 1,
+            attachment: 1,
+            n,
+            seen_ms: None,
+            data: data.into(),
+        };
+        assert!(self.executor.up(life(), Up { body, ..join(1) }));
+        self.worker.shard.asleep.load(Ordering::Acquire)
+    }
+
+    fn applied(&self) -> u64 {
+        let room = &self.worker.rooms[0].as_ref().unwrap().room;
+        room.game().part().seat(1).unwrap().last_n
+    }
+
     fn has_sent(&self, fits: impl Fn(&Item) -> bool) -> bool {
         let has_it = |message: &Down| matches!(message, Down::Frame(frame) if frame.items.iter().any(&fits));
         self.recorder.sent.lock().iter().any(has_it)
@@ -115,4 +139,61 @@ fn the_thread_is_woken_by_many_steps_and_by_the_inputs_of_a_match_that_has_no_pa
         .control(MATCH, ControlCommand::Drop { epoch: u64::MAX });
     sleeper.pass();
     assert!(!sleeper.send(1));
+}
+
+#[test]
+fn a_step_that_comes_while_the_thread_is_busy_keeps_the_time_of_its_arrival() {
+    let mut sleeper = Sleeper::new(true);
+    sleeper.worker.shard.asleep.store(false, Ordering::Release);
+    sleeper.send(1);
+    sleeper.wait(Duration::from_secs(1));
+    sleeper.pass();
+    assert!(sleeper.metrics.module("game").paced_wait_seconds.get() >= 0.999);
+}
+
+/// A synced match without a pace that echoes "!", and whose inputs of one byte have proved quiet. Returns the next input's number.
+fn with_quiet_inputs() -> (Sleeper, u64) {
+    let echo = "(if (i32.eq (i32.load8_u (local.get $ptr)) (i32.const 33)) (then (call $send_all (local.get $ptr) (local.get $len))))";
+    let guest = Guest::new("game").extra("state", r#"{"tables":[{"key":"none"}]}"#);
+    let mut sleeper = Sleeper::of(&guest.ticking(20).on("message", echo));
+    let waits = |n: &u64| {
+        let sleeps = sleeper.send_in_frame(*n, "x");
+        sleeper.pass();
+        sleeps
+    };
+    let first = (1..20 * u64::from(TRIAL_INPUTS)).find(waits).expect("they wait");
+    assert!(first > TRIAL_INPUTS.into());
+    (sleeper, first + 1)
+}
+
+#[test]
+fn a_quiet_input_is_applied_before_its_tick_and_before_any_later_command() {
+    let (mut sleeper, n) = with_quiet_inputs();
+    assert!(sleeper.send_in_frame(n, "x"));
+    sleeper.wait(Duration::from_millis(50));
+    sleeper.pass();
+    assert_eq!(sleeper.applied(), n);
+
+    assert!(sleeper.send_in_frame(n + 1, "x") && !sleeper.send_in_frame(n + 2, "of another kind"));
+    sleeper.pass();
+    assert_eq!(sleeper.applied(), n + 2);
+
+    assert!(sleeper.send_in_frame(n + 3, "x"));
+    let reply = oneshot::channel().0;
+    sleeper.executor.control(MATCH, ControlCommand::Freeze { reply });
+    sleeper.pass();
+    assert_eq!(sleeper.applied(), n + 3);
+}
+
+#[test]
+fn a_held_input_has_the_time_of_its_arrival_and_if_it_sends_its_kind_waits_no_more() {
+    let (mut sleeper, n) = with_quiet_inputs();
+    assert!(sleeper.send_in_frame(n, "!"));
+    sleeper.wait(Duration::from_secs(600));
+    sleeper.pass();
+    assert!(sleeper.has_sent(|item| match item {
+        Item::Output(output) => matches!(output.body, Body::Data { .. }) && output.at_ms < 600_000,
+        _ => false,
+    }));
+    assert!(!sleeper.send_in_frame(n + 1, "x"));
 }
