@@ -4,8 +4,8 @@
 //! Each match lives on one thread, chosen by its id. A thread takes all commands of its inbox at once, applies them to the rooms, and then
 //! sends one frame for each stream that has something to send: the busier the node, the larger the batch.
 //!
-//! A call that has taken 10 ms gives way: another thread goes on with its neighbours (`worker/giving_way.rs`). Its match continues on a
-//! slow thread, which has a low priority, and returns a minute after the last such call (`worker/away.rs`). So it plays on at once, and
+//! A call that has taken 10 ms gives way: another thread goes on with its neighbours (`worker/giving_way.rs`). If that happens often, its
+//! match continues for a while on a slow thread, which has a low priority (`worker/away.rs`, `throttle.rs`). So it plays on at once, and
 //! neither its neighbours nor sockets wait for it. A slow thread exists only while it has matches: a killed process ends with its last
 //! thread, and on a busy host one of a low priority takes long for that.
 

@@ -58,7 +58,7 @@ pub(super) struct Kinds(u64);
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Kind(usize);
 
-/// The kinds of one module on one thread.
+/// The kinds of one version of a module on one thread.
 #[derive(Debug, Default)]
 pub(super) struct QuietKinds {
     quiet: Kinds,
@@ -92,6 +92,11 @@ impl QuietKinds {
     /// The kinds that may wait, if there are any.
     pub(super) fn waiting(&self) -> Option<Kinds> {
         Some(Kinds(self.quiet.0 & !self.loud.0)).filter(|kinds| kinds.0 != 0)
+    }
+
+    /// No kind waits before its next judgement: a call has given way, and if it was an input it is not counted.
+    pub(super) fn doubt(&mut self) {
+        self.quiet = Kinds::default();
     }
 
     /// Counts an input that the match has taken.

@@ -18,6 +18,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use rookery_protocol::{Digest, MatchId};
+use rookery_runtime::wasm::give_way::GIVE_WAY_AFTER;
 
 use super::commands::WAITING_MAX;
 use super::owned::Parcel;
@@ -28,6 +29,9 @@ use crate::throttle::{Work, made_up_after};
 
 /// How long a match stays on the slow thread after its last call that was cut off.
 pub(super) const AWAY_FOR: Duration = Duration::from_secs(60);
+
+/// The most that a call counts which gave way. Its rest holds up nobody, but keeps its priority if a task of the runtime made it.
+const ASIDE_COUNTED_MAX: Duration = Duration::from_millis(40);
 
 /// Where a match is that is not at home.
 pub(super) enum Away {
@@ -93,10 +97,14 @@ impl Worker {
     pub(super) fn after_long_step(&mut self, slot: usize, work: Work, cpu: Duration) {
         let Some(owned) = &mut self.rooms[slot] else { return };
         let (module, mut throttle) = (owned.room.game().part().start().digest, self.threads.throttle());
-        // A step that gave way was counted then.
-        if let Place::Home(_) = self.place {
-            throttle.count(module, work, cpu, self.clock);
-        }
+        let counted = match self.place {
+            // A call that was cut off is counted already, and so is the beginning of one that gave way.
+            _ if owned.away_until > Some(self.clock) => Duration::ZERO,
+            Place::Home(_) => cpu,
+            Place::Aside(_) => cpu.min(ASIDE_COUNTED_MAX).saturating_sub(GIVE_WAY_AFTER),
+            Place::Slow(_) => Duration::ZERO,
+        };
+        throttle.count(module, work, counted, self.clock);
         let until = match (work, self.place) {
             (Work::Start, _) => None,
             (Work::Play, Place::Slow(_)) => Some(self.clock + made_up_after(cpu)),
@@ -148,7 +156,8 @@ impl Worker {
 
     /// A match is back, or is no more.
     pub(super) fn given_back(&mut self, match_id: MatchId, parcel: Option<Box<Parcel>>) {
-        if let Some(parcel) = parcel {
+        if let Some(mut parcel) = parcel {
+            parcel.owned.away_until.take_if(|_| !parcel.owned.is_leaving);
             self.take_in(*parcel);
         }
         if let Some(Away::Returning(waiting)) = self.away.remove(&match_id) {

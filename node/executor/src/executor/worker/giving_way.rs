@@ -111,6 +111,7 @@ impl Worker {
     fn leave_behind(&mut self, room: &Stepped) {
         self.by_id.remove(&room.match_id);
         self.shard.waiting.write().remove(&room.match_id);
+        self.tallies.kinds(room.tally, room.module).doubt();
         self.free.push(room.slot);
         self.leased -= usize::from(room.is_leased);
         self.away.insert(room.match_id, Away::Returning(VecDeque::new()));

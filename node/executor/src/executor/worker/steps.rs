@@ -8,11 +8,11 @@
 use rookery_protocol::NodeLife;
 use rookery_protocol::peer::Up;
 
-use super::{PASS, Place, Worker};
+use super::{PASS, Place, TURN, Worker};
 use crate::executor::command::{Command, RoomCommand, Step};
 use crate::executor::waiting::{Waiting, kind_of};
 
-/// The most quiet inputs that are held for one room, since its tick waits for them.
+/// So many held inputs wake their room, since its tick would have to wait for them.
 const HELD_MAX: usize = 16;
 
 impl Worker {
@@ -23,8 +23,9 @@ impl Worker {
         };
         let room = &owned.room;
         let ticks_here = will_wake && matches!(self.place, Place::Home(_)) && room.match_end().is_none();
+        let version = room.game().part().start().digest;
         let rule = room.pace_rule().filter(|_| ticks_here);
-        let kinds = (ticks_here && room.may_hold_inputs()).then(|| self.tallies.kinds(owned.tally).waiting());
+        let kinds = (ticks_here && room.may_hold_inputs()).then(|| self.tallies.kinds(owned.tally, version).waiting());
         owned.announced = match (&owned.announced, rule, kinds.flatten()) {
             (Some(Waiting::Paced(told)), Some(rule), _) if told == rule => return,
             (Some(Waiting::Quiet(told)), _, Some(kinds)) if *told == kinds => return,
@@ -57,8 +58,8 @@ impl Worker {
                 && quiet.covers(&step.up.body)
             {
                 owned.held.push(step);
-                if owned.held.len() == HELD_MAX {
-                    self.apply_held(slot);
+                if owned.held.len() >= HELD_MAX {
+                    self.set_wake(slot, Some(0));
                 }
                 return;
             }
@@ -82,10 +83,19 @@ impl Worker {
             Some(Some(owned)) if !owned.held.is_empty() => std::mem::take(&mut owned.held),
             _ => return,
         };
+        let until = self.clock + TURN;
         for Step { from, up, arrived_us } in held {
-            match self.takes_inputs(slot) {
-                true => self.apply_up(slot, &from, up, Some(arrived_us)),
-                false => self.route(up.target, RoomCommand::Up { from, up }),
+            if !self.takes_inputs(slot) {
+                self.route(up.target, RoomCommand::Up { from, up });
+            } else if let Some(owned) = &mut self.rooms[slot]
+                && let timer_ms = owned.room.game().part().next_timer_ms()
+                && (self.clock >= until || timer_ms.is_some_and(|due_ms| due_ms <= owned.match_ms(arrived_us)))
+            {
+                // Other rooms come first, or a timer that was due before it arrived.
+                owned.deferred.push_back(RoomCommand::Up { from, up });
+                self.touch(slot);
+            } else {
+                self.apply_up(slot, &from, up, Some(arrived_us));
             }
         }
     }
@@ -104,7 +114,8 @@ impl Worker {
             room.watched_input(now_ms.min(arrived_ms), from, up, out)
         });
         if let (Some((was_quiet, cost)), Some(owned)) = (seen.flatten(), &self.rooms[slot]) {
-            self.tallies.kinds(owned.tally).count(kind, was_quiet, cost);
+            let version = owned.room.game().part().start().digest;
+            self.tallies.kinds(owned.tally, version).count(kind, was_quiet, cost);
         }
     }
 

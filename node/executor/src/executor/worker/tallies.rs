@@ -7,9 +7,13 @@ use std::time::Duration;
 use prometheus::IntGauge;
 use prometheus::local::LocalHistogram;
 use rookery_base::metrics::ModuleMetrics;
+use rookery_protocol::Digest;
 
 use crate::executor::waiting::QuietKinds;
 use crate::room::Counts;
+
+/// The versions of a module whose kinds of inputs are remembered.
+const VERSIONS_MAX: usize = 8;
 
 /// The place of a module in [`Tallies`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,7 +34,7 @@ struct Tally {
     tick_late_seconds: LocalHistogram,
     /// Events since the last publication.
     events: u64,
-    kinds: QuietKinds,
+    kinds: Vec<(Digest, QuietKinds)>,
 }
 
 impl Tallies {
@@ -44,7 +48,7 @@ impl Tallies {
             tick_late_seconds: metrics.tick_late_seconds.local(),
             metrics,
             events: 0,
-            kinds: QuietKinds::default(),
+            kinds: Vec::new(),
         });
         self.by_module.insert(module.to_owned(), index);
         index
@@ -54,8 +58,14 @@ impl Tallies {
         &self.tallies[index.0].metrics
     }
 
-    pub(super) fn kinds(&mut self, index: TallyIndex) -> &mut QuietKinds {
-        &mut self.tallies[index.0].kinds
+    pub(super) fn kinds(&mut self, index: TallyIndex, version: Digest) -> &mut QuietKinds {
+        let all = &mut self.tallies[index.0].kinds;
+        let at = all.iter().position(|(known, _)| *known == version).unwrap_or_else(|| {
+            all.truncate(VERSIONS_MAX - 1);
+            all.insert(0, (version, QuietKinds::default()));
+            0
+        });
+        &mut all[at].1
     }
 
     /// The gauge of the module's matches.
