@@ -67,6 +67,8 @@ within quickjs.c js_parse_skip_parens_token 's/is_regexp_allowed\(last_tok\)/beg
 change quickjs.c '/last_tok is only used to recognize regexps/,/^        \}$/c ahead.next = after_token(s, &ahead, state, level);'
 # `{ [key]: value }` converts the key before it evaluates the value.
 within quickjs.c js_parse_object_literal "s/if \(js_parse_expect\(s, ':'\)\)/if (name == JS_ATOM_NULL) emit_op(s, OP_to_propkey); &/"
+# A module that has only waited for another's `await` is finished too. Otherwise a later import of it would wait for ever.
+within quickjs.c js_set_module_evaluated 's/m->status = JS_MODULE_STATUS_EVALUATED;/& m->async_evaluation = false;/'
 
 # V8's functions take the names of the C library's, so the linker prefers them for every caller. This is V8 11.2, and Node.js 20 has 11.3.
 unpack v8-0.68.0 81c69410b7435f1b74e82e243ba906d71e8b9bb350828291418b9311dbd77222 4 v8/src/base/ieee754.cc

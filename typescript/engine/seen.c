@@ -14,6 +14,8 @@ static struct {
     /* The link of the entry that was last asked for. It is only compared. */
     struct list_head *last;
     uint32_t table, len, next;
+    /* Rows that were fetched ahead, less two for each that was used. Fetching in vain stops, since it uses up the call's budgets. */
+    int32_t wasted;
     int32_t keys[SEEN_KEYS_MAX];
     const double *values[SEEN_KEYS_MAX];
 } as_seen;
@@ -26,7 +28,7 @@ static struct {
 } seeing;
 
 void seen_forget(void) {
-    if (as_seen.has_time) as_seen.has_time = as_seen.is_refused = false, as_seen.last = NULL, as_seen.len = 0;
+    if (as_seen.has_time) as_seen.has_time = as_seen.is_refused = false, as_seen.last = NULL, as_seen.len = as_seen.wasted = 0;
 }
 
 double seen_at_ms(void) {
@@ -42,6 +44,7 @@ static bool seen_ask_many(uint32_t table, uint32_t width, JSMapRecord *first) {
     SeenValues all;
     rookery_state_past(table | SEEN_MANY, as_seen.keys, 4 * len, seen_at_ms(), &all);
     as_seen.table = table, as_seen.is_refused = !all.len, as_seen.len = all.len ? len : 0, as_seen.next = 1;
+    as_seen.wasted += as_seen.len;
     for (uint32_t at = 0; at < as_seen.len; at++) {
         as_seen.values[at] = isnan(*all.at) ? NULL : all.at;
         all.at += isnan(*all.at) ? 1 : width;
@@ -55,9 +58,9 @@ static const double *seen_values(uint32_t table, uint32_t width, JSMapRecord *re
     as_seen.last = &record->link;
     for (uint32_t left = as_seen.table == table ? as_seen.len : 0; left--;) {
         if (as_seen.next == as_seen.len) as_seen.next = 0;
-        if (as_seen.keys[as_seen.next++] == key) return as_seen.values[as_seen.next - 1];
+        if (as_seen.keys[as_seen.next++] == key) return as_seen.wasted -= 2, as_seen.values[as_seen.next - 1];
     }
-    if (is_in_turn && !as_seen.is_refused && seen_ask_many(table, width, record)) return as_seen.values[0];
+    if (is_in_turn && !as_seen.is_refused && as_seen.wasted < 2 * SEEN_KEYS_MAX && seen_ask_many(table, width, record)) return as_seen.values[0];
     SeenValues one;
     rookery_state_past(table, &key, 4, seen_at_ms(), &one);
     return one.len ? one.at : NULL;

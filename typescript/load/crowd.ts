@@ -9,7 +9,6 @@ import { createInterface } from "node:readline";
 import { format } from "node:util";
 import { Bot } from "./bot.ts";
 import { sort } from "./faults.ts";
-import { hypot } from "./hypot.ts";
 import { ownTimers, unowned } from "./owners.ts";
 import { outstanding, setClosing } from "./requests.ts";
 import { SERVERS } from "./settings.ts";
@@ -79,7 +78,6 @@ function log(...values: unknown[]): void {
 }
 
 ownTimers();
-Math.hypot = hypot;
 // Its other methods write through these.
 Object.assign(console, { log, debug: log, info: log, warn: log, error: log, dir: log });
 process.on("uncaughtException", (error) => sort(error, "elsewhere"));

@@ -7,24 +7,12 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { buildSync } from "esbuild";
 import { WebSocketServer } from "ws";
-import { Clock } from "./cluster.js";
 
 function importFile(name: string) {
   const entryPoints = [fileURLToPath(new URL(`../../../../typescript/load/${name}.ts`, import.meta.url))];
   const [file] = buildSync({ entryPoints, bundle: true, format: "esm", platform: "node", write: false }).outputFiles;
   return import(`data:text/javascript,${encodeURIComponent(file?.text ?? "")}`);
 }
-
-test("the bots' hypot has the bits of Math.hypot", async () => {
-  const { hypot } = await importFile("hypot");
-  const { chance } = new Clock(1);
-  const rare = [0, -0, Number.NaN, 1 / 0, -1 / 0, Number.MAX_VALUE, Number.MIN_VALUE, "3", undefined] as number[];
-  const any = () => (chance() < 0.2 ? (rare[Math.floor(chance() * rare.length)] as number) : (chance() - 0.5) * 1e4 ** chance());
-  for (let round = 0; round < 20_000; round++) {
-    const values = Array.from({ length: round % 4 }, any);
-    assert.equal(hypot(...values), Math.hypot(...values), `${values}`);
-  }
-});
 
 test("a bot's frames arrive whole and in order when the system's buffer fills up", async (context) => {
   const { Socket } = await importFile("socket");

@@ -141,3 +141,26 @@ fn a_syntax_error_that_only_the_engine_finds_has_the_line_of_its_file() {
         }
     }
 }
+
+#[test]
+fn a_module_that_has_waited_for_another_can_be_imported_again_later() {
+    let dir = tempfile::tempdir().unwrap();
+    let imports = "import './middle.ts'; const { late } = await import('./late.ts');";
+    let game = class("message(ctx, from) { ctx.send(from, late); }");
+    for (name, text) in [
+        ("first.ts", "export const first = await 1;"),
+        (
+            "middle.ts",
+            "import { first } from './first.ts'; export const middle = first + 1;",
+        ),
+        (
+            "late.ts",
+            "import { middle } from './middle.ts'; export const late = middle + 1;",
+        ),
+        ("match.ts", &format!("{imports} {game}")),
+    ] {
+        std::fs::write(dir.path().join(name), text).unwrap();
+    }
+    let module = super::engine().compile(&component(dir.path()).unwrap()).unwrap();
+    assert_eq!(started(&module, 1).run(""), "3");
+}

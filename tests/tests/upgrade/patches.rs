@@ -13,6 +13,7 @@ export default class {
   static manifest = { name: "trees", durability: "replicated" };
   static schema = State;
   state = State.create({ trees: new Map(Array.from({ length: 100 }, (_, key) => [key, { x: 0 }])) });
+  join() { this.state.trees.set(100, { x: 0 }); }
   message(ctx, seat) {
     const sum = [...this.state.trees.keys()].reduce((sum, key) => sum + ctx.asSeen("trees", key).x, 0);
     this.state.trees.get(sum).x++;

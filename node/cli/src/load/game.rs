@@ -17,7 +17,7 @@ use rookery_tools::script::bots::BotScript;
 
 /// Fewer bots are not worth another process of Node.js, which takes some 100 MiB. It is low because some dozen bots that
 /// think hard fill a processor.
-const BOTS_A_PROCESS_MIN: u32 = 8;
+const BOTS_A_PROCESS_MIN: u32 = 16;
 
 /// Play a published module with your bots, and find how many players the nodes carry and what runs out first.
 ///

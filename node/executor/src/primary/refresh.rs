@@ -56,6 +56,7 @@ impl RefreshSchedule {
         let bytes_max = RECORD_BYTES_MAX.min(RECORD_BYTES_MIN + self.snapshot_bytes * RECORD_BYTES_PER_BYTE);
         let replay_max = REPLAY_MIN + Duration::from_nanos(self.snapshot_bytes as u64 * REPLAY_NS_PER_BYTE);
         let pause_ms = match is_answered {
+            false if self.played > 10 * REPLAY_BUSY => PAUSE_MS,
             false => ANSWER_WITHIN_MS,
             true if self.played > REPLAY_BUSY => 0,
             true => PAUSE_MS,
@@ -93,6 +94,7 @@ mod tests {
         assert_eq!(due_after_ms(0, 50, true), Some(1_000));
         assert_eq!(due_after_ms(0, 51, true), Some(0));
         assert_eq!(due_after_ms(0, 51, false), Some(5_000));
+        assert_eq!(due_after_ms(0, 501, false), Some(1_000));
         assert_eq!(
             due_after_ms(110 << 10, 0, false),
             Some(0),

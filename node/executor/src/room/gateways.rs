@@ -187,10 +187,11 @@ impl Room {
                 };
                 let asked_ms = claims::asked_ms(now_ms, &request);
                 let occupant = self.occupant(&request, role);
+                let event = Event::Join { seat, occupant, ctx };
+                self.settle_rows(now_ms, &event, out);
                 let since = self.game.part().last_seq();
                 self.streams[index].seat(seat, role, request.req, since);
                 self.streams[index].set_asked(seat, asked_ms);
-                let event = Event::Join { seat, occupant, ctx };
                 self.game.apply(now_ms, event, &mut self.applied);
                 self.dismiss_if_kicked(index, seat, &request);
                 self.handle_results(now_ms, None, out);

@@ -18,8 +18,8 @@ macro_rules! program {
 }
 
 const PROGRAM: &[(&str, &str)] = program!(
-    "account", "bot", "crowd", "faults", "files", "hypot", "inputs", "owners", "requests", "seats", "settings",
-    "socket", "tally"
+    "account", "bot", "crowd", "faults", "files", "inputs", "owners", "requests", "seats", "settings", "socket",
+    "tally"
 );
 
 /// The file that Node.js is started with.

@@ -40,7 +40,7 @@ pub(crate) fn add_to_linker(linker: &mut Linker<HostState>) -> wasmtime::Result<
             }
             let (state, tick_hz) = (host.part.state(), host.part.start.tick_hz);
             let past = state.map(|state| match host.part.tells_rows_apart {
-                true if takes_short_forms && table >= MANY => {
+                true if takes_short_forms && table >= MANY && state.seq() > 0 => {
                     state.past_of_many((table - MANY) as usize, &key, at_ms, tick_hz)
                 }
                 true => state.past(table as usize, &key, at_ms, tick_hz),
