@@ -6,6 +6,7 @@
 //! ```
 //!
 //! Invariant: nothing here decides that an input is a misfit. What a step does not take stays JSON, and the guest judges it.
+//! Which inputs become records under [`MANIFEST_KEY`] must never change: that shows in the memory whose hash ends a recording.
 
 mod codes;
 mod declared;

@@ -187,7 +187,7 @@ pub struct Amendment {
     /// Whether rows of the synced state are told apart from now on. Nodes of 0.2.0 ignore it, and never do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tells_rows_apart: Option<bool>,
-    /// Whether the guest may use the short forms of `put` and `past` from now on. Nodes of 0.3.0 ignore it, and never allow them.
+    /// Whether the guest may use the short forms of `put`, `past` and inputs from now on. Nodes of 0.3.0 ignore it, and never allow them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub takes_short_forms: Option<bool>,
     /// Mail that the match does not accept. Nodes of 0.2.0 ignore it, which changes neither their outputs nor their hash.

@@ -162,7 +162,7 @@ impl History {
         self.part.tells_rows_apart = false;
     }
 
-    /// Makes the base refuse the short forms of `put` and `past`, as a node of 0.3.0 does that has the same base.
+    /// Makes the base refuse the short forms of `put`, `past` and inputs, as a node of 0.3.0 does that has the same base.
     pub fn refuse_short_forms(&mut self) {
         self.part.takes_short_forms = false;
     }

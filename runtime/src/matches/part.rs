@@ -187,7 +187,7 @@ pub struct HostPart {
     /// A row that was deleted and set again is a new one, and its past follows its own changes. Nodes of 0.2.0 do neither, and drop this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) tells_rows_apart: bool,
-    /// The guest may put patches, and ask for the past of several rows at once. Nodes of 0.3.0 allow neither, and drop this field.
+    /// The guest may put patches and ask for the past of several rows, and gets inputs as records. Nodes of 0.3.0 drop this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) takes_short_forms: bool,
 }
@@ -461,7 +461,7 @@ impl HostPart {
         self.tells_rows_apart
     }
 
-    /// Whether the guest may use the short forms of `put` and `past`, which a node of 0.3.0 lacks.
+    /// Whether the guest may use the short forms of `put`, `past` and inputs, which a node of 0.3.0 lacks.
     pub fn takes_short_forms(&self) -> bool {
         self.takes_short_forms
     }

@@ -1,4 +1,4 @@
-//! Version 0.3.0 takes no patches of synced state. A script of this version runs on it all the same, and moves to it and back.
+//! Version 0.3.0 takes no patches of synced state, and makes no records of inputs. A script of this version runs on it all the same, and moves to it and back.
 
 use rookery_tests::harness::placed::{create_on, move_to, pair, seated};
 use rookery_tests::harness::{TestCluster, publish_script, rookery_binary};
@@ -12,11 +12,12 @@ const State = t.struct({ trees: t.map(t.int(), t.struct({ x: t.int().smooth() })
 export default class {
   static manifest = { name: "trees", durability: "replicated" };
   static schema = State;
+  static inputs = t.tagged({ move: t.struct({ by: t.int() }) });
   state = State.create({ trees: new Map(Array.from({ length: 100 }, (_, key) => [key, { x: 0 }])) });
   join() { this.state.trees.set(100, { x: 0 }); }
-  message(ctx, seat) {
+  message(ctx, seat, { by }) {
     const sum = [...this.state.trees.keys()].reduce((sum, key) => sum + ctx.asSeen("trees", key).x, 0);
-    this.state.trees.get(sum).x++;
+    this.state.trees.get(sum).x += by;
     ctx.send(seat, { sum });
   }
 }"#;
@@ -42,7 +43,7 @@ async fn a_match_that_would_put_patches_moves_between_both_versions() {
         move_to(&cluster, &id, owner).await;
         assert_eq!(pair(&cluster, NOW, &id).await, (owner, 1 - owner));
         for sum in round * 5..round * 5 + 5 {
-            player.send_unnumbered(&id, json!({})).await;
+            player.send_unnumbered(&id, json!({"type": "move", "by": 1})).await;
             let is_answer = |kind: &str| ["match.data", "match.reset", "match.lost", "match.failed"].contains(&kind);
             let push = player.push_where("the answer", |push| push["type"].as_str().is_some_and(is_answer));
             assert_eq!(push.await["data"]["sum"], sum, "on node {owner}");

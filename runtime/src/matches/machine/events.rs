@@ -79,7 +79,9 @@ impl Match {
                     return CallResult::Stale;
                 }
                 let n = u32::try_from(*n).unwrap_or(u32::MAX);
-                let record = self.module.inputs().and_then(|inputs| inputs.record(data));
+                // A node of 0.3.0 passes JSON, which leaves another memory.
+                let inputs = self.module.inputs().filter(|_| self.part().takes_short_forms);
+                let record = inputs.and_then(|inputs| inputs.record(data));
                 let data = record.as_ref().map_or(&data[..], |record| record.as_bytes());
                 self.call_guest(|guest, store| guest.call_message(store, *seat, n, data))
                     .into()
