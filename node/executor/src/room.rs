@@ -55,6 +55,7 @@ use rookery_protocol::peer::{DownFrame, MatchHead, MatchView};
 use rookery_protocol::trouble::TroubleKind;
 use rookery_protocol::{MatchId, NodeLife, PlayerId};
 
+pub(crate) use self::apply::COST_FREE;
 use self::blame::Blame;
 pub use self::config::{BackupRule, Kin, Resumption, RoomConfig};
 pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};

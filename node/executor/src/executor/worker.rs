@@ -44,7 +44,7 @@ use super::command::{Command, ControlCommand, EachMatch};
 use super::id_map::IdMap;
 use super::shard::{Shard, Threads};
 use crate::fence::{Fence, Holds};
-use crate::room::{Room, RoomEffect};
+use crate::room::{COST_FREE, Room, RoomEffect};
 use crate::throttle::CutOn;
 
 /// Commands taken between two checks for due wake-ups.
@@ -393,14 +393,19 @@ impl Worker {
             }
             if counts.cut_cost > Duration::ZERO {
                 let module = owned.room.game().part().start().digest;
-                let on = match self.place {
-                    Place::Slow(_) => CutOn::Slow,
-                    Place::Home(_) | Place::Aside(_) => CutOn::Ordinary,
+                // A short call that throws is cheap, and only to undo it takes long. That counts as any long call does.
+                let was_long = counts.cpu > COST_FREE;
+                let on = match was_long && !self.place.is_slow() {
+                    true => CutOn::Ordinary,
+                    false => CutOn::Slow,
                 };
                 let rest = self.threads.throttle().add(module, counts.cut_cost, on, self.clock);
                 owned.room.throttle(ended_ms, rest);
                 self.tallies.rested(owned.tally, rest);
-                owned.away_until = Some(self.clock + AWAY_FOR);
+                if was_long {
+                    owned.away_until = Some(self.clock + AWAY_FOR);
+                }
+                cpu = cpu.max(counts.cut_cost);
             }
         }
         if let Some(replicating) = &mut owned.replicating {

@@ -20,7 +20,7 @@ use rookery_runtime::wasm::Limits;
 
 /// A call that was cut off is free up to this much processor time. Undoing it takes less for a match of ordinary size.
 /// For one that cost more, the thread decides where and when the match goes on.
-const COST_FREE: Duration = Duration::from_millis(4);
+pub(crate) const COST_FREE: Duration = Duration::from_millis(4);
 
 /// How long the row of a match that is over stays live for its last mail. The row holds the match's name, and the target may
 /// be without a node for much longer. The mail is repeated after this time too, but no backup would take it over.
