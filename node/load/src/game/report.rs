@@ -207,10 +207,10 @@ impl Display for Report {
         line("database", share)?;
         line("", operations)?;
         let (cpu, lag) = (figures.generator.cpu, p99("lag", Some(figures.generator.lag_p99_ms)));
-        let (each_us, processes) = (figures.generator.cpu_us_per_bot, figures.generator.processes);
+        let each_us = figures.generator.cpu_us_per_bot;
         line(
             "generator",
-            format!("{cpu:.2} processors in {processes} processes, {each_us:.0} µs a bot and second{lag}"),
+            format!("{cpu:.2} processors, {each_us:.0} µs a bot and second{lag}"),
         )?;
         self.notes().into_iter().try_for_each(|note| line("note", note))
     }
