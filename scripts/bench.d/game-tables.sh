@@ -1,8 +1,8 @@
 # shellcheck shell=bash disable=SC2034,SC2154
 # The tables and limits of `scripts/bench game`. site/src/charts.mjs reads some of them by their headings.
 
-# of_before RATIO: the limit beside the other build. The ratio is a target beside 0.3.0, and any later build must only not be better.
-of_before() { if [[ $before_version == 0.3.0 ]]; then echo "before:$1"; else echo before:cost; fi; }
+# of_before RATIO [LATER]: the limit beside the other build: the ratio beside 0.3.0, and beside a later one LATER or the usual tolerance.
+of_before() { if [[ $before_version == 0.3.0 ]]; then echo "before:$1"; else echo "before:${2:-cost}"; fi; }
 
 # script_head TEXT SCENARIO: the head for `row`s that judge the script beside the others who have played. The caller's `contenders` and
 # `columns` are local.
@@ -53,7 +53,7 @@ game_bots() {
         played "$name-bot" || continue
         ((${#contenders[@]})) || script_head "the templates' own bots, each in a second" "$name-bot"
         row "\`$name\`: CPU" "$name-bot" bot_ms ms "$(of_before 0.333)"
-        row "\`$name\`: bytes up" "$name-bot" up_per_s '' "$(of_before 0.2)"
+        row "\`$name\`: bytes up" "$name-bot" up_per_s '' "$(of_before 0.2 1.1)"
     done
     echo
 }

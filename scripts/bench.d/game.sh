@@ -74,10 +74,7 @@ start_game() {
 # run_players WHO SCENARIO: prints the line of figures.
 run_players() {
     local protocol=rookery game=${2%-backups} count=${rooms:-${game_rooms[$2]:-}} seats=${game_seats[${2%%-*}]:-} measured=$seconds
-    local warm=$warmup
     [[ $1 != colyseus* ]] || protocol=colyseus
-    # V8 takes some 3 s of CPU time to compile Rapier, on the core that plays.
-    [[ $protocol.$2 != colyseus.physics ]] || warm=$((4 * warmup))
     case $2 in
         *-bot)
             run_bots "$1" "${2%-bot}" $((count * seats))
@@ -87,14 +84,14 @@ run_players() {
         physics-ten) game=physics seats=4 measured=$((5 * seconds)) ;;
     esac
     taskset -c "$client_cores" "$nodejs" "$peers_dir/node/players.js" $protocol "$game" "${nodes[@]}" \
-        ${count:+--rooms "$count"} ${seats:+--seats "$seats"} --warmup "$warm" --seconds "$measured"
+        ${count:+--rooms "$count"} ${seats:+--seats "$seats"} --warmup "$warmup" --seconds "$measured"
 }
 
 # run_bots WHO TEMPLATE PLAYERS: the template's own bot, on that build's client. bots.ts judges the run, which need not hold.
 run_bots() {
     {
         taskset -c "$client_cores" "$(binary_of "$1")" load game --bot "$scratch/games/$1/$2/client/bot.ts" --players "$3" --processes 1 \
-            --nodejs "$nodejs" --ops "$ops" --warmup $((warmup + 3)) --seconds "$seconds" --late 1m --slow 1m --json || true
+            --nodejs "$nodejs" --ops "$ops" --warmup $((warmup + 12)) --seconds $((3 * seconds)) --late 1m --slow 1m --json || true
     } | "$nodejs" --no-warnings scripts/peers/game/bots.ts
 }
 

@@ -10,8 +10,8 @@ import { fillRooms, type Run, type Seat, until } from "./seats.ts";
 const TICK_MS = 50;
 /** One player in so many decodes the state. */
 const SAMPLE = 10;
-/** The time in which paces settle, before the warm-up. */
-const SETTLE_MS = 4_000;
+/** The time in which paces settle, before the warm-up. A node remembers the jitter of the start for 8 s. */
+const SETTLE_MS = 9_000;
 
 interface Scenario {
   rooms: number;

@@ -9,8 +9,8 @@ import type { Player, Rows } from "./player.ts";
 import { fillRooms, type Run, type Seat, until } from "./seats.ts";
 
 const SAMPLE = 8;
-/** The time in which a countdown ends and paces settle, before the warm-up. */
-const SETTLE_MS = 3_000;
+/** The time in which a countdown ends, V8 compiles Rapier, and a node forgets the jitter of the start. The warm-up follows. */
+const SETTLE_MS = 12_000;
 /** A player who was held up makes up for only so much, as the client's prediction does. */
 const CATCH_UP_MS = 250;
 
