@@ -298,10 +298,22 @@ impl Primary {
             .map(|since_ms| since_ms + TELL_AFTER_MS)
             .filter(|at_ms| *at_ms > now_ms);
         let moving = self.moving.as_ref().and_then(|moving| moving.until_ms);
-        [self.owner.next_wake_ms(), self.first_backup_by_ms, tell, moving]
-            .into_iter()
-            .flatten()
-            .min()
+        let refresh = self.refresh_due_ms().filter(|due_ms| *due_ms > now_ms);
+        [
+            self.owner.next_wake_ms(),
+            self.first_backup_by_ms,
+            tell,
+            moving,
+            refresh,
+        ]
+        .into_iter()
+        .flatten()
+        .min()
+    }
+
+    fn refresh_due_ms(&self) -> Option<u64> {
+        let is_answered = self.last_snapshot.as_ref().is_none_or(LastSnapshot::is_acknowledged);
+        self.refresh.due_ms(is_answered)
     }
 
     /// Counts the time that events took: a replay takes as long.
@@ -417,8 +429,8 @@ impl Primary {
             self.step(moment, given_up, room, io);
         }
         let has_backup = self.owner.configuration().backup.is_some();
-        let is_answered = self.last_snapshot.as_ref().is_none_or(LastSnapshot::is_acknowledged);
-        if has_backup && self.refresh.is_due(now_ms, is_answered) {
+        self.refresh.has_memory(room.game().memory_bytes());
+        if has_backup && self.refresh_due_ms().is_some_and(|due_ms| now_ms >= due_ms) {
             self.step(moment, Input::Refresh, room, io);
         }
         self.first_backup_by_ms.take_if(|_| has_backup);
@@ -465,7 +477,8 @@ impl Primary {
                         self.last_snapshot = Some(last);
                         io.send_next_snapshot(&to, (match_id, epoch, at), captured, known);
                     }
-                    self.refresh = RefreshSchedule::after(moment.now_ms, room.game().base_bytes());
+                    self.refresh =
+                        RefreshSchedule::after(moment.now_ms, room.game().base_bytes(), room.game().memory_bytes());
                 }
                 Effect::Yield { ref to, epoch, last } | Effect::Exchange { ref to, epoch, last } => {
                     if let Some(moving) = &mut self.moving {

@@ -180,6 +180,11 @@ impl Match {
         &self.instance.state().part
     }
 
+    /// The size of the guest's memory.
+    pub fn memory_bytes(&self) -> u64 {
+        self.instance.state().guard.memory_bytes()
+    }
+
     /// What the match holds and the peak usage of its calls, each with its limit.
     pub fn usage(&self) -> MatchUsage {
         let HostState { part, guard, peak, .. } = self.instance.state();

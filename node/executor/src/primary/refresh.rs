@@ -31,15 +31,18 @@ const ANSWER_WITHIN_MS: u64 = 5_000;
 pub(super) struct RefreshSchedule {
     sent_ms: u64,
     snapshot_bytes: usize,
+    memory_bytes: u64,
+    has_grown: bool,
     record_bytes: usize,
     played: Duration,
 }
 
 impl RefreshSchedule {
-    pub(super) fn after(sent_ms: u64, snapshot_bytes: usize) -> Self {
+    pub(super) fn after(sent_ms: u64, snapshot_bytes: usize, memory_bytes: u64) -> Self {
         Self {
             sent_ms,
             snapshot_bytes,
+            memory_bytes,
             ..Self::default()
         }
     }
@@ -52,16 +55,25 @@ impl RefreshSchedule {
         self.played += took;
     }
 
-    pub(super) fn is_due(&self, now_ms: u64, is_answered: bool) -> bool {
+    /// A match that grows makes no pause: its backup judges by the snapshot how much memory a take-over needs.
+    pub(super) fn has_memory(&mut self, bytes: u64) {
+        self.has_grown = bytes > self.memory_bytes;
+    }
+
+    /// When the next snapshot is due if nothing more happens.
+    pub(super) fn due_ms(&self, is_answered: bool) -> Option<u64> {
         let bytes_max = RECORD_BYTES_MAX.min(RECORD_BYTES_MIN + self.snapshot_bytes * RECORD_BYTES_PER_BYTE);
         let replay_max = REPLAY_MIN + Duration::from_nanos(self.snapshot_bytes as u64 * REPLAY_NS_PER_BYTE);
         let pause_ms = match is_answered {
             false if self.played > 10 * REPLAY_BUSY => PAUSE_MS,
             false => ANSWER_WITHIN_MS,
-            true if self.played > REPLAY_BUSY => 0,
+            true if self.has_grown || self.played > REPLAY_BUSY => 0,
             true => PAUSE_MS,
         };
-        self.record_bytes > bytes_max || self.played > replay_max && now_ms >= self.sent_ms + pause_ms
+        match self.record_bytes > bytes_max {
+            true => Some(self.sent_ms),
+            false => (self.played > replay_max).then_some(self.sent_ms + pause_ms),
+        }
     }
 }
 
@@ -72,10 +84,10 @@ mod tests {
     #[test]
     fn a_large_match_gets_snapshots_less_often() {
         let is_due = |snapshot_bytes, bytes, played_ms| {
-            let mut schedule = RefreshSchedule::after(0, snapshot_bytes);
+            let mut schedule = RefreshSchedule::after(0, snapshot_bytes, 0);
             schedule.appended(bytes);
             schedule.played(Duration::from_millis(played_ms));
-            schedule.is_due(PAUSE_MS, true)
+            schedule.due_ms(true).is_some()
         };
         assert!(!is_due(10 << 10, 100 << 10, 2));
         assert!(is_due(10 << 10, 110 << 10, 0) && is_due(10 << 10, 0, 3));
@@ -84,12 +96,23 @@ mod tests {
     }
 
     #[test]
+    fn a_match_that_has_grown_makes_no_pause() {
+        let mut schedule = RefreshSchedule::after(700, 10 << 10, 1 << 20);
+        schedule.played(Duration::from_millis(3));
+        let due_ms = [1 << 20, 2 << 20].map(|bytes| {
+            schedule.has_memory(bytes);
+            schedule.due_ms(true)
+        });
+        assert_eq!(due_ms, [Some(1_700), Some(700)]);
+    }
+
+    #[test]
     fn a_busy_match_pauses_between_snapshots_and_waits_for_a_slow_backup() {
         let due_after_ms = |bytes, played_ms, is_answered| {
-            let mut schedule = RefreshSchedule::after(700, 10 << 10);
+            let mut schedule = RefreshSchedule::after(700, 10 << 10, 0);
             schedule.appended(bytes);
             schedule.played(Duration::from_millis(played_ms));
-            (0..10_000).find(|ms| schedule.is_due(700 + ms, is_answered))
+            schedule.due_ms(is_answered).map(|ms| ms - 700)
         };
         assert_eq!(due_after_ms(0, 50, true), Some(1_000));
         assert_eq!(due_after_ms(0, 51, true), Some(0));
