@@ -177,7 +177,7 @@ fn settings() -> wasmtime::Config {
     config.memory_reservation(MEMORY_RESERVATION_BYTES);
     config.cranelift_opt_level(wasmtime::OptLevel::Speed);
     // Tells `perf` the names of compiled functions (CONTRIBUTING.md).
-    if cfg!(unix) && std::env::var_os("WASM_PERF_MAP").is_some() {
+    if std::env::var_os("WASM_PERF_MAP").is_some() {
         config.profiler(wasmtime::ProfilingStrategy::PerfMap);
     }
     config

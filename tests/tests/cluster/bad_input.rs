@@ -899,6 +899,8 @@ async fn flood(cluster: &TestCluster, encoding: Encoding) -> (u64, u64) {
         }
     }
     assert!(refused >= 1, "ten thousand at once are too many");
+    // The last window may have used up the rate, which allows another input after a millisecond.
+    tokio::time::sleep(std::time::Duration::from_millis(20)).await;
     // With a number of its own each refusal is answered, and the session is as good as new afterwards.
     let applied = client
         .ask(

@@ -1,6 +1,7 @@
-//! Version 0.3.0 takes no patches of synced state, and makes no records of inputs. A script of this version runs on it all the same, and moves to it and back.
+//! Version 0.3.0 takes no patches of synced state, and makes no records of inputs. A script of this version runs on it all the same, and
+//! moves to it and back.
 
-use rookery_tests::harness::placed::{create_on, move_to, pair, seated};
+use rookery_tests::harness::placed::{create_on, move_to, output, pair, seated};
 use rookery_tests::harness::{TestCluster, publish_script, rookery_binary};
 use serde_json::json;
 
@@ -44,9 +45,8 @@ async fn a_match_that_would_put_patches_moves_between_both_versions() {
         assert_eq!(pair(&cluster, NOW, &id).await, (owner, 1 - owner));
         for sum in round * 5..round * 5 + 5 {
             player.send_unnumbered(&id, json!({"type": "move", "by": 1})).await;
-            let is_answer = |kind: &str| ["match.data", "match.reset", "match.lost", "match.failed"].contains(&kind);
-            let push = player.push_where("the answer", |push| push["type"].as_str().is_some_and(is_answer));
-            assert_eq!(push.await["data"]["sum"], sum, "on node {owner}");
+            let answer = output(&player, &id, |data| data.get("sum").is_some()).await;
+            assert_eq!(answer["sum"], sum, "on node {owner}");
         }
         let ops = format!("http://{}", cluster.node(owner).ops_address());
         let export = ["match", "export", &id, "--out", &file, "--ops", &ops];

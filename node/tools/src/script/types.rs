@@ -94,6 +94,7 @@ const CLIENT: &[(&str, &str)] = client!(
     "state/lists.ts",
     "state/mirror.ts",
     "state/motion.ts",
+    "state/packing.ts",
     "state/past.ts",
     "state/predictor.ts",
     "state/react.ts",
