@@ -26,7 +26,7 @@ export class Decoder {
     const head = reader.varint();
     const [channel, kind] = [head >> 3, head & 7];
     if (kind === SCHEMA) this.#channels.set(channel, new Copy(layOut(JSON.parse(frame.subarray(1 + reader.at / 8 + MATCH_ID_LENGTH)))));
-    else this.#channels.get(channel).apply(kind, reader);
+    else if (kind < SCHEMA) this.#channels.get(channel).apply(kind, reader);
     const { layout, tables } = this.#channels.get(channel);
     return layout.tables.flatMap(({ index, fields }) => tables[index].all.flatMap((row) => fields.map((field) => readField(field, row.words, row.blobs))));
   }

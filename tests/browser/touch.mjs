@@ -1,12 +1,12 @@
 // The templates that are steered, on a phone's screen with touch events.
 // Usage: node touch.mjs BINARY EMPTY_DIR OUT_DIR
 
-import { appendFileSync } from "node:fs";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { ARRIVE_MS, eventually, expect, play, Tab } from "./stage.mjs";
 import { Workshop } from "./workshop.mjs";
 
-/** For each template: the player's table, and what the page sends while the thumbs are down and after they are lifted. */
+/** For each template: the player's table, and what the match gets while the thumbs are down and after they are lifted. */
 const GAMES = {
   realtime: ["racers", '"turn":1,"gas":true', '"turn":0,"gas":false'],
   zone: ["walkers", '"heading":"east"', '{"type":"walk"}'],
@@ -27,13 +27,16 @@ await play("touch.mjs", Tab, 640, async (stage, { first: binary, second: dir, ou
     await shop.run(`rookery new ${game} --lang ts --template ${game}`);
     if (game === "physics") await shop.run("cd physics && npm ci --no-audit --no-fund --prefer-offline");
     appendFileSync(path.join(shop.dir, game, "client/main.ts"), `globalThis.own = () => synced.state.${table}.get(match.seat);\n`);
+    // Inputs travel packed, so the match sends each one back.
+    const logic = path.join(shop.dir, game, "match.ts");
+    writeFileSync(logic, readFileSync(logic, "utf8").replace(/^ {2}message\((\w+).*/m, "$& $1.send(from, arguments[2]);"));
     const dev = shop.start(`exec rookery dev ${game} --port 0`);
     const [, url] = await dev.says(/^open (\S+)\/dev/m);
     const { page } = await stage.tab(game, PHONE);
-    // The inputs are read from the socket, so they must not go as datagrams.
+    // The echoes are read from the socket, so they must not go as datagrams.
     await page.addInitScript(() => delete globalThis.WebTransport);
     let sent = "";
-    page.on("websocket", (socket) => socket.on("framesent", ({ payload }) => (sent += payload)));
+    page.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => (sent += payload)));
     await page.goto(url);
     await page.waitForFunction(() => globalThis.own?.(), null, { timeout: 3 * ARRIVE_MS });
     const screen = await page.context().newCDPSession(page);
