@@ -44,7 +44,7 @@ async fn a_match_that_would_put_patches_moves_between_both_versions() {
         move_to(&cluster, &id, owner).await;
         assert_eq!(pair(&cluster, NOW, &id).await, (owner, 1 - owner));
         for sum in round * 5..round * 5 + 5 {
-            player.send_unnumbered(&id, json!({"type": "move", "by": 1})).await;
+            player.send(&id, sum as u64 + 1, json!({"type": "move", "by": 1})).await;
             let answer = output(&player, &id, |data| data.get("sum").is_some()).await;
             assert_eq!(answer["sum"], sum, "on node {owner}");
         }
