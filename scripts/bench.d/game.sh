@@ -15,6 +15,9 @@ declare -A game_rooms=(
 )
 declare -A game_seats=([realtime]=8 [arena]=34 [physics]=8)
 
+# A full garbage collection stops all players for up to 60 ms, which would count as latency, and as jitter for which a node delays inputs.
+short_pauses=(--max-semi-space-size=4 --initial-old-space-size=1024 --single-threaded-gc --no-memory-reducer)
+
 takes_part() { [[ " ${contenders[*]} " == *" $1 "* ]]; }
 has_backups() { [[ $1 == *-backups || $1 == physics-ten ]]; }
 is_template() { [[ " ${templates[*]} " == *" ${1%%-*} "* ]]; }
@@ -83,7 +86,7 @@ run_players() {
         # Its limit is a 99th percentile, so it has to meet rare stalls.
         physics-ten) game=physics seats=4 measured=$((5 * seconds)) ;;
     esac
-    taskset -c "$client_cores" "$nodejs" "$peers_dir/node/players.js" $protocol "$game" "${nodes[@]}" \
+    taskset -c "$client_cores" "$nodejs" "${short_pauses[@]}" "$peers_dir/node/players.js" $protocol "$game" "${nodes[@]}" \
         ${count:+--rooms "$count"} ${seats:+--seats "$seats"} --warmup "$warmup" --seconds "$measured"
 }
 
