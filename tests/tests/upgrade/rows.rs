@@ -1,7 +1,7 @@
 //! Version 0.2.0 knows the rows of synced state by their keys alone. A match does so too for as long as a node of that version has
 //! its copy, and tells rows apart afterwards.
 
-use rookery_tests::harness::placed::{create_on, move_to, pair, seated};
+use rookery_tests::harness::placed::{create_on, move_to, output, pair, seated};
 use rookery_tests::harness::{Client, TestCluster, eventually, publish_script, rookery_binary};
 use serde_json::json;
 
@@ -27,12 +27,10 @@ const NOW: usize = 0;
 const THEN: usize = 1;
 
 /// Serves three times, and returns whether the last one made a step. Fails if the match is reset or lost.
-/// The inputs are numbered, since a move may lose others.
-async fn tells_rows_apart(player: &Client, id: &str, sent: &mut u64) -> bool {
+async fn tells_rows_apart(player: &Client, id: &str) -> bool {
     let mut seqs = Vec::new();
     for _ in 0..3 {
-        *sent += 1;
-        player.send(id, *sent, json!({})).await;
+        player.send_unnumbered(id, json!({})).await;
         let is_loss = |kind: &str| ["match.reset", "match.lost", "match.failed"].contains(&kind);
         let push = player.push_where("the answer", |push| {
             push["type"].as_str().is_some_and(is_loss) || push["data"]["served"] == true
@@ -60,12 +58,14 @@ async fn rows_are_told_apart_only_while_no_earlier_node_has_a_copy() {
     // The player's gateway is of 0.2.0.
     let player = seated(&cluster, THEN, &id).await;
     let file = dir.path().join("balls.recording").display().to_string();
-    let mut sent = 0;
-    for owner in [NOW, THEN, NOW] {
+    for (n, owner) in (1..).zip([NOW, THEN, NOW]) {
         // The next owner replays the records that it has got as the backup.
         move_to(&cluster, &id, owner).await;
         assert_eq!(pair(&cluster, NOW, &id).await, (owner, 1 - owner));
-        assert!(!tells_rows_apart(&player, &id, &mut sent).await, "on node {owner}");
+        // A move may lose an unnumbered input, so a numbered one waits for its end.
+        player.send(&id, n, json!({})).await;
+        output(&player, &id, |data| data["served"] == true).await;
+        assert!(!tells_rows_apart(&player, &id).await, "on node {owner}");
         let ops = format!("http://{}", cluster.node(owner).ops_address());
         printed(
             rookery_binary(),
@@ -77,11 +77,7 @@ async fn rows_are_told_apart_only_while_no_earlier_node_has_a_copy() {
 
     let player = seated(&cluster, NOW, &id).await;
     cluster.node_mut(THEN).kill();
-    sent = 0;
-    eventually("rows are told apart", async || {
-        tells_rows_apart(&player, &id, &mut sent).await
-    })
-    .await;
+    eventually("rows are told apart", async || tells_rows_apart(&player, &id).await).await;
     let ops = format!("http://{}", cluster.node(NOW).ops_address());
     printed(
         rookery_binary(),
