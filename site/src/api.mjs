@@ -11,6 +11,7 @@ export const MODULES = {
   "@rookery/client": "clients/typescript/src/index.ts",
   "@rookery/client/state": "clients/typescript/src/state.ts",
   "@rookery/client/backend": "clients/typescript/src/backend.ts",
+  "@rookery/client/watch": "clients/typescript/src/watch.ts",
   "@rookery/client/react": "clients/typescript/src/react.ts",
   "@rookery/client/state/react": "clients/typescript/src/state/react.ts",
 };

@@ -1,6 +1,6 @@
-// Makes the client, `/state` and `/backend` as one minified file each:
-// `node scripts/bundle.js [--outfile=FILE] [--state=FILE] [--backend=FILE] [--banner=TEXT]`. `--msgpack=FILE` adds its MessagePack, for
-// the page of `rookery dev`.
+// Makes the client, `/state`, `/backend` and `/watch` as one minified file each:
+// `node scripts/bundle.js [--outfile=FILE] [--state=FILE] [--backend=FILE] [--watch=FILE] [--banner=TEXT]`. `--msgpack=FILE` adds its
+// MessagePack, for the page of `rookery dev`.
 
 import { parseArgs } from "node:util";
 import { buildSync } from "esbuild";
@@ -15,7 +15,7 @@ const INTERNAL = `
   run scheme sendLeave sentAt server session settle socket start step stop swap take tell unasked upcoming users wait wake wasSent what`;
 
 const text = { type: "string" };
-const { values } = parseArgs({ options: { outfile: text, state: text, backend: text, msgpack: text, banner: text } });
+const { values } = parseArgs({ options: { outfile: text, state: text, backend: text, watch: text, msgpack: text, banner: text } });
 const { outfile = "dist/rookery.min.js", state = "dist/rookery-state.min.js", backend = "dist/rookery-backend.min.js", banner } = values;
 const options = {
   bundle: true,
@@ -32,4 +32,5 @@ const mangleProps = new RegExp(`^(${INTERNAL.trim().split(/\s+/).join("|")})$`);
 buildSync({ ...options, entryPoints: ["src/index.ts"], outfile, mangleProps });
 buildSync({ ...options, entryPoints: ["src/state.ts"], outfile: state });
 buildSync({ ...options, entryPoints: ["src/backend.ts"], outfile: backend });
+buildSync({ ...options, entryPoints: ["src/watch.ts"], outfile: values.watch ?? "dist/rookery-watch.min.js" });
 if (values.msgpack) buildSync({ ...options, entryPoints: ["src/msgpack.ts"], outfile: values.msgpack });

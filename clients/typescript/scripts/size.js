@@ -4,9 +4,10 @@ import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 
 const BUNDLES = [
-  ["@rookery/client", "dist/rookery.min.js", 19_400],
-  ["@rookery/client/state", "dist/rookery-state.min.js", 21_700],
+  ["@rookery/client", "dist/rookery.min.js", 19_700],
+  ["@rookery/client/state", "dist/rookery-state.min.js", 21_800],
   ["@rookery/client/backend", "dist/rookery-backend.min.js", 2_900],
+  ["@rookery/client/watch", "dist/rookery-watch.min.js", 8_200],
 ];
 for (const [name, file, max] of BUNDLES) {
   const bundle = readFileSync(file);

@@ -42,6 +42,8 @@ export interface MatchEvents<T extends MatchTypes> {
 
 export type StateOf<T extends MatchTypes> = T["state"] extends object ? T["state"] : Record<string, unknown>;
 
+export type MatchDriver = Pick<Driver, "ask" | "feed" | "receiver">;
+
 // The most events that are held back, and the most that are kept for late handlers. The Rust client queues as many.
 const EVENTS_MAX = 4096;
 
@@ -65,7 +67,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
    * `ctx` and `role` were not used.
    */
   readonly rejoined: boolean;
-  readonly #driver: Driver;
+  readonly #driver: MatchDriver;
   readonly #key: number;
   /** The objects that hear the events of the seat. */
   readonly #listeners: Set<unknown>;
@@ -81,13 +83,13 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
   #kept: Missed[] = [];
 
   /** Use `game.join`, `game.quick`, `game.queue` or `game.enter`. */
-  constructor(driver: Driver, key: number, joined: Joined, listeners: Set<unknown>) {
+  constructor(driver: MatchDriver, key: number, joined: Joined, listeners: Set<unknown>) {
     super();
     keepWritable(this);
     keepWritable(this.state);
     this.#driver = driver;
     this.#key = key;
-    this.#sit(joined);
+    this.sit(joined);
     // Nodes of earlier versions do not send `rejoined`.
     this.rejoined = joined.rejoined ?? Array.from(listeners).some((other) => (other as Match).seat === joined.seat);
     this.#listeners = listeners.add(this);
@@ -195,7 +197,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
     switch (event.is) {
       case "seated":
         this.#before = { seat, players };
-        return this.#sit(event.joined);
+        return this.sit(event.joined);
       case "data":
         return this.emit("data", event.data, event.at, event.seq);
       case "value":
@@ -212,7 +214,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
         this.state.clear();
         return seat === this.seat ? undefined : this.emit("reseated", seat);
       case "moved":
-        this.#sit(event.joined);
+        this.sit(event.joined);
         this.state.clear();
         return this.emit("moved");
       case "over": {
@@ -235,7 +237,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
     if (joined.length || left.length) this.emit("players", { match: this.id, seq: 0, joined, left, away: [], back: [] });
   }
 
-  #sit(joined: Joined): void {
+  protected sit(joined: Joined): void {
     this.id = joined.match;
     this.module = joined.module;
     this.seat = joined.seat;

@@ -5,6 +5,7 @@ import { type Channel, Channels } from "./channel.js";
 import { Driver, type SocketClass, type SocketLike } from "./driver.js";
 import { errorOf, hasCode, RookeryError } from "./errors.js";
 import { Events } from "./events.js";
+import { isInTimeline, tellTimeline } from "./framed.js";
 import { copyMessage, type Encoding, type Message, readPayload } from "./frames.js";
 import type { AnyModules, CallArguments, CallResult } from "./functions.js";
 import { keepWritable } from "./handles.js";
@@ -13,7 +14,7 @@ import { type MatchFilter, watchMatches } from "./match_list.js";
 import { nearest } from "./nearest.js";
 import { Party, type PartyState } from "./party.js";
 import { Places } from "./places.js";
-import type { Transport } from "./port.js";
+import type { Ask, MatchName, Transport, Viewer, WithViewer } from "./port.js";
 import { Presence } from "./presence.js";
 import type { Answers, AnswerTo, ChatLine, ListedMatch, PlayerPresence, Requests, WorldState } from "./protocol.js";
 import { type Reason, reason } from "./refusal.js";
@@ -26,6 +27,8 @@ import { SignIns } from "./sign_ins.js";
 import { IGNORE, onAbort, until } from "./signals.js";
 import { PlayerStorage } from "./storage.js";
 import { type Matched, Tickets } from "./tickets.js";
+import type { WatchedMatch, WatchOptions } from "./watch/live.js";
+import type { Replay, ReplayOptions } from "./watch/replay.js";
 
 export interface Options {
   /** The encoding of frames. `msgpack` is smaller for modules of codec `binary`. Default: `json`. */
@@ -103,6 +106,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   /** The application's objects for each seat. */
   readonly #matches = new Map<number, Set<Match>>();
   #signedIn: SignedIn | null = null;
+  #viewer: Viewer | undefined;
   #entering: Promise<unknown> | undefined;
   readonly #transportChanged = (transport: Transport) => {
     this.transport = transport;
@@ -122,7 +126,8 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     this.#options = options;
     this.#places = new Places(url, options.learnNodes);
     const fetch = options.fetch ?? ((...request) => globalThis.fetch(...request));
-    this.#accounts = new Accounts(this.#places, options.keep ?? "memory", fetch, (...change) => this.#replaced(...change));
+    const keep = (!isInTimeline && options.keep) || "memory";
+    this.#accounts = new Accounts(this.#places, keep, fetch, (...change) => this.#replaced(...change));
   }
 
   /** The player's id, once they are signed in. */
@@ -298,6 +303,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   ): Promise<Match<T>> {
     const { ctx: copy, ...fields } = copyMessage({ type: "queue.join", queue, properties, resume: true, ...options, ctx });
     const join = (match: string) => this.join<T>(match, copy, signal ? { signal } : {});
+    if (isInTimeline) return join(queue);
     const wait = (change?: object) => this.#whenSignedIn(() => this.#tickets.wait({ ...fields, queue, ...change }, join, signal), signal);
     return wait().catch((error) => {
       if (!hasCode(error, "queue.already_waiting") || !error.details.match) throw error;
@@ -319,6 +325,21 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     const { match, code } = await this.request("match.create", { module, ...options, private: true, code: true }, signal);
     // A node of an earlier version draws no code. The match's id works in its place.
     return { match, code: code ?? match };
+  }
+
+  /** Joins a running match's audience, if the module's gate `watch` allows it. Needs `import "@rookery/client/watch"`. */
+  watch<T extends MatchTypes>(match: MatchName, options?: WatchOptions): Promise<WatchedMatch<T>> {
+    return this.#needViewer().watch(match, options);
+  }
+
+  /** Plays a match's recording, if the module's gate `replay` allows it. Needs `import "@rookery/client/watch"`. */
+  replay<T extends MatchTypes>(match: MatchName, options?: ReplayOptions): Promise<Replay<T>> {
+    return this.#needViewer().replay(match, options);
+  }
+
+  /** Returns a match's link, by which it can be watched and replayed, but not joined. Needs `import "@rookery/client/watch"`. */
+  linkTo(match: MatchName, signal?: AbortSignal): Promise<string> {
+    return this.#needViewer().linkTo(match, signal);
   }
 
   /** Lists public matches. */
@@ -386,6 +407,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   }
 
   async #ask<A>(message: Message, read: (answer: Message, seat: number, driver: Driver) => A, signal?: AbortSignal): Promise<A> {
+    if (isInTimeline) return this.#needViewer().inTimeline(message, signal) as Promise<A>;
     const copy = copyMessage(message);
     const ask = ({ driver }: SignedIn) =>
       driver.ask(
@@ -394,6 +416,15 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
         signal,
       );
     return this.#whenSignedIn(ask, signal);
+  }
+
+  #needViewer(): Viewer {
+    const ask: Ask = (...request) => this.#ask(...request);
+    this.#viewer ??= (globalThis as WithViewer).rookeryViewer?.(this, ask, errorOf, (why) => this.#report(why));
+    if (this.#viewer) return this.#viewer;
+    const message = 'add this to the page: import "@rookery/client/watch"';
+    if (isInTimeline) tellTimeline("failed", { message });
+    throw new TypeError(message);
   }
 
   /** Runs `work` at once, or when the sign-in that is under way has ended. */
@@ -428,6 +459,15 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   }
 
   #signIn<T>(what: unknown, signIn: (isWanted: () => boolean) => Promise<T>, signal?: AbortSignal): Promise<T> {
+    if (isInTimeline) {
+      // Every sign-in succeeds. It waits a turn, since the page's later imports may include `/watch`.
+      return Promise.resolve().then(() => {
+        this.#needViewer();
+        this.link = "online";
+        this.emit("link", this.link);
+        return true as T;
+      });
+    }
     const places = this.#places;
     const WebSocket = this.#options.WebSocket ?? (globalThis.WebSocket as SocketClass);
     const enter = (url?: string) => {

@@ -54,7 +54,7 @@ export function sync<V = AnyState, T extends MatchTypes = AnyState>(
     if (signal?.aborted) return aborted();
     signal?.addEventListener("abort", aborted);
     ends.push(() => signal?.removeEventListener("abort", aborted), world.subscribe(check));
-    for (const name of ["over", "left", "moved"] as const) ends.push(match.on(name, check));
+    for (const name of ["over", "left", "moved", "reset"] as const) ends.push(match.on(name, check));
     check();
   });
 }

@@ -70,6 +70,8 @@ export class Stage<S = Race> {
   isLimited = (): boolean => false;
   /** The answer to `match.leave`. */
   left: Message = { type: "match.left" };
+  /** Answers the requests that the stage does not know. */
+  serve = (_asked: Message, answer: (message: Message) => void): void => answer({ type: "session.pong" });
   /** Whether a new seat gets its view at once. */
   hasView = true;
   readonly opens: Message[] = [];
@@ -82,7 +84,7 @@ export class Stage<S = Race> {
   readonly errors: string[] = [];
   game!: Rookery;
   match!: Match;
-  readonly #globals: Record<string, unknown>;
+  readonly globals: Record<string, unknown>;
   #state: typeof State | undefined;
   #encoder: Encoder | undefined;
   #socket: { down(frame: string | Uint8Array): void; cut(): void; encoding: string } | undefined;
@@ -91,7 +93,7 @@ export class Stage<S = Race> {
   constructor(seed = 1) {
     const clock = new Clock(seed);
     this.clock = clock;
-    this.#globals = {
+    this.globals = {
       setTimeout: clock.setTimeout,
       clearTimeout: clock.clearTimeout,
       performance: { now: () => clock.now },
@@ -104,7 +106,7 @@ export class Stage<S = Race> {
 
   /** The exports of `/state`, which the window loads at the first use. */
   get module(): typeof State {
-    this.#state ??= loadState(this.#globals);
+    this.#state ??= loadState(this.globals);
     return this.#state;
   }
 
@@ -113,7 +115,7 @@ export class Stage<S = Race> {
   }
 
   async join(encoding: Encoding = "json"): Promise<Match> {
-    this.game = new (load(this.#globals).Rookery)("http://play.test", { encoding });
+    this.game = new (load(this.globals).Rookery)("http://play.test", { encoding });
     this.game.on("error", ({ code }) => this.errors.push(code));
     void this.game.token(() => "token");
     this.match = await this.done(this.game.quick("race"));
@@ -202,7 +204,8 @@ export class Stage<S = Race> {
     } else if (asked.type === "match.send") {
       const data = asked.data instanceof Uint8Array ? JSON.parse(Buffer.from(asked.data).toString()) : asked.data;
       answer(this.#input({ n: asked.n, data, isCompact: false }) ?? { type: "match.applied" });
-    } else answer(asked.type === "match.leave" ? this.left : { type: "session.pong" });
+    } else if (asked.type === "match.leave") answer(this.left);
+    else this.serve(asked, answer);
   }
 
   #hearCompact(frame: Uint8Array): void {

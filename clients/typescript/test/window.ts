@@ -13,6 +13,7 @@ const BUNDLE = readFileSync(process.env.ROOKERY_CLIENT ?? "../../node/assets/cli
 export const SCRIPT = transformSync(BUNDLE, { format: "cjs" }).code;
 const STATE_SCRIPT = transformSync(readFileSync("../../node/assets/state.js", "utf8"), { format: "cjs" }).code;
 const BACKEND_SCRIPT = transformSync(readFileSync("../../node/assets/backend.js", "utf8"), { format: "cjs" }).code;
+const WATCH_SCRIPT = transformSync(readFileSync("../../node/assets/watch.js", "utf8"), { format: "cjs" }).code;
 
 export const PLACE = "http://play.test";
 
@@ -29,6 +30,11 @@ export function loadState(globals: Record<string, unknown>): typeof State {
 /** Runs the bundle of `/backend`. */
 export function loadBackend(globals: Record<string, unknown>): typeof Backend {
   return run(BACKEND_SCRIPT, globals) as typeof Backend;
+}
+
+/** Runs the bundle of `/watch`, in the window of these globals. */
+export function loadWatch(globals: Record<string, unknown>): void {
+  run(WATCH_SCRIPT, globals);
 }
 
 function run(script: string, globals: Record<string, unknown>): unknown {

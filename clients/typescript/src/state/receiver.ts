@@ -4,7 +4,7 @@
 import type { RookeryError } from "../errors.js";
 import type { Message } from "../frames.js";
 import { encode } from "../msgpack.js";
-import type { FrameReceiver, SeatInput } from "../port.js";
+import type { FrameReceiver, SeatInput, Viewing } from "../port.js";
 import type { Reason } from "../refusal.js";
 import { Reader, writeVarint } from "./bits.js";
 import { Copy, SCHEMA, textOf, VIEW } from "./copy.js";
@@ -46,6 +46,7 @@ export interface Channel {
 }
 
 export class Receiver implements FrameReceiver {
+  viewing: Viewing | undefined;
   /** Each is called after a frame, with the id of its match. */
   readonly watchers = new Set<(match: string) => void>();
   /** The channels of the current connection, by their numbers. */

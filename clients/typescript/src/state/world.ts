@@ -69,6 +69,7 @@ export class World<V, Input = unknown> {
   #channel: Channel | undefined;
   #schema: SchemaJson | undefined;
   #n = 0;
+  #cuts: number | undefined;
   #clock = new Clock();
   #past: Past | undefined;
   #screen: Screen | undefined;
@@ -218,7 +219,7 @@ export class World<V, Input = unknown> {
     // A handler gets the drawing that it is being told of.
     if (this.#shownListeners.isTelling) return tree.root as V;
     this.#screen ??= new Screen(tree);
-    this.shownTime = Math.max(0, this.#clock.read(now));
+    this.shownTime = Math.max(0, this.#receiver.viewing?.shown?.(now, this.#tickMs) ?? this.#clock.read(now));
     const going: Predicted[] = [];
     for (const predicted of this.#predicted) if (predicted.predictor.row) going.push(predicted);
     this.#screen.begin(now, going);
@@ -324,7 +325,7 @@ export class World<V, Input = unknown> {
     const [match, receiver, mirror] = [this.#match, this.#receiver, this.#mirror];
     const host: PredictorHost = {
       truth: () => {
-        const found = this.#channel?.match === match.id && truth(mirror.root as Entity);
+        const found = !receiver.viewing && this.#channel?.match === match.id && truth(mirror.root as Entity);
         return found ? { row: found.row, scope: found.scope, n: this.#n } : undefined;
       },
       send: (input, settled) => this.#send(input, settled),
@@ -370,7 +371,9 @@ export class World<V, Input = unknown> {
     if (!channel || this.#match.isOver || !this.#mirror.isBehind(channel.copy)) return;
     const { time, n } = channel.copy;
     const tickMs = this.#tickMs;
-    const isAnother = !!this.#channel && channel.match !== this.#channel.match;
+    const cuts = this.#receiver.viewing?.cuts;
+    const isAnother = !!this.#channel && (channel.match !== this.#channel.match || cuts !== this.#cuts);
+    this.#cuts = cuts;
     const changes = this.#mirror.read(channel.copy, isAnother ? "another" : "same");
     const callHandlers = this.#listeners.apply(changes);
     this.#past?.add(time, changes, tickMs);

@@ -9,7 +9,7 @@ use anyhow::Context;
 use rookery_platform::paths;
 use rookery_script::Project;
 
-use super::site::{BACKEND_JS, CLIENT_JS, STATE_JS};
+use super::site::{BACKEND_JS, CLIENT_JS, STATE_JS, WATCH_JS};
 use super::types::{game_values, written_name};
 use super::{ENTRIES, sources, write};
 
@@ -72,6 +72,7 @@ impl BotScript {
             ("@rookery/client", CLIENT_JS),
             ("@rookery/client/state", STATE_JS),
             ("@rookery/client/backend", BACKEND_JS),
+            ("@rookery/client/watch", WATCH_JS),
             ("rookery/game", &game),
         ];
         let entries = [

@@ -23,6 +23,7 @@ use document::{Link, Scripts};
 pub const CLIENT_JS: &str = include_str!("../../../assets/client.js");
 pub const STATE_JS: &str = include_str!("../../../assets/state.js");
 pub(super) const BACKEND_JS: &str = include_str!("../../../assets/backend.js");
+pub(super) const WATCH_JS: &str = include_str!("../../../assets/watch.js");
 pub const INDEX: &str = "index.html";
 
 /// The scripts that a page begins with, by their names without an extension.
@@ -86,6 +87,7 @@ impl Site {
                 ("@rookery/client", CLIENT_JS),
                 ("@rookery/client/state", STATE_JS),
                 ("@rookery/client/backend", BACKEND_JS),
+                ("@rookery/client/watch", WATCH_JS),
                 ("rookery/game", &game_values(module, server)),
             ],
         )?;

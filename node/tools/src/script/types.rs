@@ -56,6 +56,7 @@ const CLIENT: &[(&str, &str)] = client!(
     "driver.ts",
     "errors.ts",
     "events.ts",
+    "framed.ts",
     "frames.ts",
     "functions.ts",
     "handles.ts",
@@ -109,7 +110,18 @@ const CLIENT: &[(&str, &str)] = client!(
     "state/world.ts",
     "storage.ts",
     "tickets.ts",
-    "use_work.ts"
+    "use_work.ts",
+    "watch.ts",
+    "watch/audiences.ts",
+    "watch/backoff.ts",
+    "watch/clip_match.ts",
+    "watch/cues.ts",
+    "watch/live.ts",
+    "watch/playhead.ts",
+    "watch/playout.ts",
+    "watch/recording.ts",
+    "watch/replay.ts",
+    "watch/timeline.ts"
 );
 
 /// The values of the module `rookery/game`. `server` is an expression.
@@ -172,7 +184,7 @@ pub fn write_for(script: &Script, name: &str, server: &str) -> anyhow::Result<()
                 "rookery": ["./sdk/index.ts"], "rookery/testing": ["./sdk/testing.ts"], "rookery/game": ["./game.ts"],
                 "@rookery/client": ["./client/index.ts"], "@rookery/client/react": ["./client/react.ts"],
                 "@rookery/client/state": ["./client/state.ts"], "@rookery/client/state/react": ["./client/state/react.ts"],
-                "@rookery/client/backend": ["./client/backend.ts"],
+                "@rookery/client/backend": ["./client/backend.ts"], "@rookery/client/watch": ["./client/watch.ts"],
             },
         },
         "exclude": ["../dist", "../node_modules"],

@@ -1,0 +1,71 @@
+// The page as the picture of a timeline. Its parent takes the node's place: it has the clips and the controls. Every join gets the replay.
+//
+// To the parent: `ready`, `read {id, seat, from, until, cursor?}`, `time {at, isPlaying}`, `failed {message}`.
+// From it: `open {start, end, players, seat, at}`, `clip {id, clip | error}`, `control {at?, seat?, speed?, isPlaying?, end?}`.
+
+import { tellTimeline } from "../framed.js";
+import type { Message } from "../frames.js";
+import type { Answers } from "../protocol.js";
+import { reason } from "../refusal.js";
+import type { Host } from "./clip_match.js";
+import type { Clip, Read } from "./playhead.js";
+import { Replay } from "./replay.js";
+
+let lastRead = 0;
+
+/** Answers the requests by which a page finds its match, and refuses all others. */
+export async function answerInTimeline(host: Host, { type }: Message, signal?: AbortSignal): Promise<unknown> {
+  if (/^(match\.(join|quick)|world\.enter)$/.test(type)) return open({ ...host, dropsInputs: true }, signal);
+  if (type === "match.create") return { match: "timeline" };
+  if (type === "player.current") return { seats: [], lapsed: [], reserved: [], tickets: [] } satisfies Answers["player.places"];
+  throw host.errorOf(reason("offline", `the timeline's frame talks to no node, so ${type} has no answer`));
+}
+
+function open(host: Host, signal: AbortSignal | undefined): Promise<Replay> {
+  return new Promise((resolve) => {
+    const stop = listen("open", ({ start, end, players = [], seat = 0, at }) => {
+      stop();
+      const replay = new Replay(host, { read: (part) => read(host, part) }, { start, end, players, seat, marks: [], running: false });
+      const tellTime = () => tellTimeline("time", { at: replay.time, isPlaying: replay.isPlaying });
+      const fail = ({ message }: Error) => tellTimeline("failed", { message });
+      replay.on("progress", () => replay.isLoading || tellTime());
+      replay.on("error", fail);
+      replay.on("over", (why, result) => why === "failed" && tellTimeline("failed", { message: result }));
+      replay.onStop(listen("control", (wish) => control(replay, wish).then(tellTime, (error) => replay.isOver || fail(error))));
+      const shown = replay.begin({ at, paused: true, signal });
+      shown.catch((error) => signal?.aborted || fail(error));
+      resolve(shown);
+    });
+    tellTimeline("ready");
+  });
+}
+
+async function control(replay: Replay, { at, seat, speed, isPlaying, end }: Message): Promise<void> {
+  if (end != null) replay.extend(end);
+  if (speed != null) replay.speed = speed;
+  const seeks = [at != null && replay.seek(at), seat != null && replay.view(seat)];
+  if (isPlaying != null) replay[isPlaying ? "play" : "pause"]();
+  await Promise.all(seeks);
+}
+
+function read(host: Host, part: Read): Promise<Clip> {
+  const id = ++lastRead;
+  return new Promise((resolve, reject) => {
+    const stop = listen("clip", (answer) => {
+      if (answer.id !== id) return;
+      stop();
+      if (answer.error) reject(host.errorOf(reason(answer.error.code ?? "internal", answer.error.message)));
+      else resolve(answer.clip);
+    });
+    tellTimeline("read", { id, ...part });
+  });
+}
+
+/** Hears the parent's messages of one type, until the returned function is called. */
+function listen(type: string, hear: (message: Message) => void): () => void {
+  const listener = ({ source, data }: MessageEvent) => {
+    if (source === globalThis.parent && data?.rookery === "timeline" && data.type === type) hear(data);
+  };
+  globalThis.addEventListener("message", listener);
+  return () => globalThis.removeEventListener("message", listener);
+}
