@@ -1,6 +1,6 @@
 // An arena of ships, orbs and beams. The match changes `this.state`, and the node sends each player the part that they may see.
 
-import type { Context, Manifest, Match, Player, Seat } from "rookery";
+import type { Context, Gates, Manifest, Match, Player, Seat } from "rookery";
 import { autopilot, chooseFoe } from "./shared/autopilot.ts";
 import { act, CELL, CELLS, CHARGES_MAX, cellAt, distance, type Point, SIZE, STEP_HZ, targetsOf, trace } from "./shared/flying.ts";
 import { FULL_HP, Ship, type Shot, State } from "./shared/state.ts";
@@ -16,6 +16,12 @@ const REACH = 45;
 const SHOT_MS = 200;
 const NAMES = ["Vega", "Lyra", "Orion", "Nova", "Rigel", "Mira", "Altair", "Draco", "Sirius", "Atlas"];
 
+/** Anyone may watch a match and replay it, as any pilot sees it. Without these nobody may. */
+export const gates = {
+  watch: () => ({ seats: "all" }),
+  replay: () => ({ seats: "all" }),
+} satisfies Gates;
+
 export default class Arena implements Match<Types> {
   static manifest: Manifest = {
     name: "template-game",
@@ -23,6 +29,8 @@ export default class Arena implements Match<Types> {
     // Each ship makes one step in each tick, however unevenly its inputs arrive. Sending more of them makes nobody faster.
     pace: true,
     maxPlayers: 64,
+    // Watchers see the match this much later, so that they are of little use as scouts.
+    watchDelayMs: 2000,
     comeBack: true,
     joinsAwait: "start",
     durability: "replicated",

@@ -32,6 +32,7 @@ test("goals win the game, and the next one begins", () => {
   const { host, wren, ball, playUntil } = begin();
   playUntil(() => host.game.state.cheer?.hasWon);
   assertEqual(host.view(wren).cheer, { team: "red", hasWon: true });
+  assertEqual(host.recording.marks.at(-1)?.text, "Goal for red");
   host.advance(4100);
   assertEqual([host.view(wren).goals, ball().x], [{ red: 0, blue: 0 }, 0]);
   assertEqual([host.misfits, host.node.lines], [[], []]);

@@ -1,7 +1,7 @@
 // A ball game. Rapier's world decides where things are, and each tick copies that into the synced state.
 
 import RAPIER from "@dimforge/rapier2d";
-import type { Context, Manifest, Match, Player, Seat } from "rookery";
+import type { Context, Gates, Manifest, Match, Player, Seat } from "rookery";
 import { GOAL, GRAIN, PITCH, type Point, REACH, RUNNER_RADIUS, run, STEP_HZ } from "./shared/running.ts";
 import { BALL, BAR_WIDTH, Runner, State, type Team, Thing } from "./shared/state.ts";
 import { type Controls, Inputs, type Types } from "./shared/types.ts";
@@ -26,6 +26,12 @@ const rounded = (metres: number): number => Math.round(metres / GRAIN) * GRAIN;
 
 /** A body's `userData`, which says what the ball has met: a team's target, or the thing with this key. */
 type Tag = { scorer?: Team; key?: number };
+
+/** Anyone may watch a match and replay it. Without these nobody may. */
+export const gates = {
+  watch: () => true,
+  replay: () => true,
+} satisfies Gates;
 
 export default class Football implements Match<Types> {
   static manifest: Manifest = {
@@ -140,6 +146,7 @@ export default class Football implements Match<Types> {
     if (scorer && !this.state.cheer) {
       const hasWon = ++this.state.goals[scorer] >= GOALS_TO_WIN;
       this.state.cheer = { team: scorer, hasWon };
+      ctx.mark(`Goal for ${scorer}`);
       ctx.after(hasWon ? 4000 : 1500, "kickOff");
     }
     const thing = this.state.things.get(key);

@@ -1,6 +1,6 @@
 // A race. Clients send their controls; only the match says where a car is.
 
-import type { Context, Manifest, Match, Player, Seat } from "rookery";
+import type { Context, Gates, Manifest, Match, Player, Seat } from "rookery";
 import { drive, lapsOf, onGrid, STEP_HZ } from "./shared/driving.ts";
 import { Racer, State } from "./shared/state.ts";
 import { type Controls, Inputs, type Types } from "./shared/types.ts";
@@ -8,6 +8,12 @@ import { type Controls, Inputs, type Types } from "./shared/types.ts";
 // Change this while you play.
 const LAPS = 3;
 const COUNTDOWN_SECONDS = 3;
+
+/** Anyone may watch a race and replay it, from any seat. Without these nobody may. */
+export const gates = {
+  watch: () => ({ seats: "all" }),
+  replay: () => ({ seats: "all" }),
+} satisfies Gates;
 
 export default class Race implements Match<Types> {
   static manifest: Manifest = {

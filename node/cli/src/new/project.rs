@@ -90,10 +90,12 @@ fn game(template: Template) -> (Files, &'static str) {
                 "client/arena.css",
                 "client/controls.ts",
                 "client/draw.ts",
-                "client/effects.ts"
+                "client/effects.ts",
+                "client/watching.ts"
             ),
             "An arena of ships, orbs and beams, with 30 bots. Each player is sent only what is near (`shared/state.ts`). Your own ship and shots\n\
-             answer at once (`client/main.ts`), and a beam hits what you saw, up to half a second late (`shoot` in `match.ts`).",
+             answer at once (`client/main.ts`), and a beam hits what you saw, up to half a second late (`shoot` in `match.ts`).\n\
+             Others can watch and replay a match by its link (`client/watching.ts`).",
         ),
         Template::Physics => (
             game!(
@@ -103,7 +105,8 @@ fn game(template: Template) -> (Files, &'static str) {
                 "package-lock.json",
                 "shared/autopilot.ts",
                 "shared/running.ts",
-                "client/draw.ts"
+                "client/draw.ts",
+                "client/replay.ts"
             ),
             "",
         ),

@@ -27,6 +27,7 @@ export abstract class TemplateRoom<Controls> extends Room {
   readonly seats: Seat<Controls>[] = [];
   readonly ctx = {
     nowMs: 0,
+    mark: (): void => {},
     after: (ms: number, method: string, argument: unknown): void => {
       this.clock.setTimeout(() => Reflect.get(this.logic, method).call(this.logic, this.ctx, argument), ms);
     },

@@ -1,18 +1,17 @@
 import { sync } from "@rookery/client/state";
-import { name, type Types } from "rookery/game";
 import { act, targetsOf, trace } from "../shared/flying.ts";
 import { State } from "../shared/state.ts";
 import { readControls } from "./controls.ts";
 import { draw, ORB } from "./draw.ts";
 import { beam, sparks, trails } from "./effects.ts";
 import { colourOf, showPauses, showScores, showStatus, signIn } from "./page.ts";
+import { openMatch } from "./watching.ts";
 
 const PLACES_SHOWN = 6;
 const NEWS_MS = 3000;
 
 const game = await signIn();
-// After a reload, this leads back to the same match.
-const match = await game.quick<Types>(name);
+const match = await openMatch(game);
 showPauses(match);
 const synced = await sync(match, State);
 // The player's own ship and shots answer at once: each input acts here, as it will in the match.
@@ -44,6 +43,7 @@ function showText(): void {
   showScores(lines.filter(({ seat }, place) => place < PLACES_SHOWN || seat === match.seat));
   if (match.isOver) showStatus("The match is over. Reload to fly again.");
   else if (performance.now() < news.untilMs) showStatus(news.text);
+  else if (!scene.ships.has(match.seat)) showStatus("This view follows no pilot");
   else showStatus(scene.ships.get(match.seat)?.isShielded ? "Your shield holds until you fire" : "");
 }
 setInterval(showText, 250);

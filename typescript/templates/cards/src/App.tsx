@@ -2,6 +2,7 @@
 
 import { type Match, RookeryError } from "@rookery/client";
 import { useLink, useMatch } from "@rookery/client/react";
+import { isInTimeline } from "@rookery/client/watch";
 import { type ReactNode, useEffect, useState } from "react";
 import { name, type Types } from "rookery/game";
 import { game } from "./game.ts";
@@ -20,7 +21,9 @@ const REFUSALS: Record<string, string> = {
 };
 
 export function App() {
-  const [, way, code] = /^(quick|ranked|play|watch)\/?([^/]*)/.exec(usePath()) ?? [];
+  const path = usePath();
+  // The timeline of `rookery dev` shows a recording in this page. Any join leads to it.
+  const [, way, code] = /^(quick|ranked|play|watch)\/?([^/]*)/.exec(isInTimeline ? "quick" : path) ?? [];
   const link = useLink(game);
   return (
     <>

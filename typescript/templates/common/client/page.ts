@@ -1,6 +1,9 @@
 // What is around the game: signing in, and the lines above and below the field.
 
 import { type Match, type MatchTypes, Rookery } from "@rookery/client";
+// This adds `game.watch` and `game.replay`, and lets the timeline of `rookery dev` show recordings in this page.
+import "@rookery/client/watch";
+import { isInTimeline } from "@rookery/client/watch";
 import { server } from "rookery/game";
 
 const COLOURS = ["#ffcf4d", "#5cc8ff", "#ff7d8a", "#8ee887", "#d49bff", "#ffa45c", "#6ff0dd", "#f2f2f2"];
@@ -41,8 +44,15 @@ function showBanner(change: Partial<typeof banner>): void {
 
 /** Tells the player while the match is paused, as during a restart of the server. */
 export function showPauses<T extends MatchTypes>(match: Match<T>): void {
-  match.on("waiting", (why) => showBanner({ isPaused: why !== null }));
+  // `delay` is no pause: a watcher waits for the first picture of a new match.
+  match.on("waiting", (why) => showBanner({ isPaused: why !== null && why !== "delay" }));
   match.on("over", () => showBanner({ isPaused: false }));
+}
+
+/** Makes `<a id="watch">` or `<a id="replay">` lead to this match. Unlike the match's id, its link admits nobody to a seat. */
+export async function showLink<T extends MatchTypes>(game: Rookery, match: Match<T>, id: "watch" | "replay"): Promise<void> {
+  if (isInTimeline) return;
+  Object.assign(element(id), { href: `?${id}=${await game.linkTo(match)}&seat=${match.seat}`, hidden: false });
 }
 
 /** Each tab is a guest of its own, and stays that guest when it is reloaded. The client reconnects by itself. */

@@ -4,14 +4,19 @@ import { run } from "../shared/running.ts";
 import { State } from "../shared/state.ts";
 import type { Controls } from "../shared/types.ts";
 import { draw } from "./draw.ts";
-import { showPauses, showStatus, signIn } from "./page.ts";
+import { element, showLink, showPauses, showStatus, signIn } from "./page.ts";
+import { goal, offerReplays } from "./replay.ts";
 import { leftStick, rightStick } from "./touch.ts";
 
 const game = await signIn();
-// After a reload, this leads back to the same match.
-const match = await game.quick<Types>(name);
+const link = new URLSearchParams(location.search).get("watch");
+// After a reload, `quick` leads back to the same match. A watcher gets a match like any other, but predicts and sends nothing.
+const match = link ? await game.watch<Types>(link) : await game.quick<Types>(name);
+if (link) element("help").textContent = "You are watching.";
+showLink(game, match, "watch");
 showPauses(match);
 const synced = await sync(match, State);
+offerReplays(game, match, synced);
 // The own player answers at once: each input moves them here, as it will in the match. A collision is corrected and faded out.
 const me = synced.predict("runners", match.seat, run);
 
@@ -40,6 +45,6 @@ function readControls(): Controls {
 requestAnimationFrame(function frame(nowMs: number): void {
   me.advance(nowMs, readControls);
   // The own player is drawn as predicted, and all else as it was a moment ago, between two ticks.
-  draw(synced.at(nowMs), match.seat);
+  draw((goal?.synced ?? synced).at(nowMs), match.seat);
   requestAnimationFrame(frame);
 });

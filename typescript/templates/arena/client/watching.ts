@@ -1,0 +1,68 @@
+// Watching and replaying. Both give a match like any other, so the rest of the page does not know of them.
+
+import type { Match, Rookery } from "@rookery/client";
+import type { Replay, WatchedMatch } from "@rookery/client/watch";
+import { name, type Types } from "rookery/game";
+import { element, showLink } from "./page.ts";
+
+const query = new URLSearchParams(location.search);
+
+function showError({ message }: Error): void {
+  Object.assign(element("link"), { textContent: message, hidden: false });
+}
+
+/** Watches or replays the match that the page's address names. Without one, it plays. */
+export async function openMatch(game: Rookery): Promise<Match<Types>> {
+  const [watched, replayed] = [query.get("watch"), query.get("replay")];
+  if (watched) return watch(game, watched);
+  if (replayed) return replay(game, replayed);
+  // After a reload, this leads back to the same match.
+  const match = await game.quick<Types>(name);
+  showLink(game, match, "watch");
+  showLink(game, match, "replay");
+  return match;
+}
+
+async function watch(game: Rookery, link: string): Promise<Match<Types>> {
+  const match = await game.watch<Types>(link);
+  function showAudience(): void {
+    element("help").textContent = `${match.watchers} watching, ${match.delayMs / 1000} s behind the match`;
+  }
+  match.on("watchers", showAudience);
+  showAudience();
+  showLink(game, match, "replay");
+  followPilots(match);
+  return match;
+}
+
+async function replay(game: Rookery, link: string): Promise<Match<Types>> {
+  const match = await game.replay<Types>(link);
+  const [play, time] = [element("play"), element<HTMLInputElement>("time")];
+  play.hidden = time.hidden = false;
+  play.onclick = () => (match.isPlaying ? match.pause() : match.play());
+  time.oninput = () => match.seek(time.valueAsNumber).catch(showError);
+  match.on("error", showError);
+  match.on("progress", () => {
+    play.textContent = match.isPlaying ? "Pause" : "Play";
+    Object.assign(time, { min: match.start, max: match.end, value: match.time });
+    element("help").textContent = `Replay: ${Math.floor(match.time / 1000)} of ${Math.floor(match.end / 1000)} s`;
+  });
+  followPilots(match);
+  return match;
+}
+
+/** A ship is sent only to the seats near it. So the audience's view has none, and a viewer follows a pilot. */
+function followPilots(match: WatchedMatch<Types> | Replay<Types>): void {
+  function follow(firstChoice: number): void {
+    const present = match.viewable.filter(({ seat }) => match.players.has(seat));
+    const pilot = present.find(({ seat }) => seat >= firstChoice) ?? present[0];
+    if (pilot) match.view(pilot.seat).catch(showError);
+  }
+  function findPilot(): void {
+    if (!match.players.has(match.seat)) follow(Number(query.get("seat")));
+  }
+  element("next").hidden = false;
+  element("next").onclick = () => follow(match.seat + 1);
+  match.on("players", findPilot);
+  findPilot();
+}

@@ -1,0 +1,57 @@
+// Replays the last goal in slow motion, while the match goes on.
+
+import type { Match, Rookery } from "@rookery/client";
+import { type SyncedState, sync } from "@rookery/client/state";
+import { isInTimeline, type Replay } from "@rookery/client/watch";
+import type { Seen } from "rookery";
+import type { Types } from "rookery/game";
+import { State } from "../shared/state.ts";
+import { element, showStatus } from "./page.ts";
+
+const BEFORE_MS = 3000;
+const AFTER_MS = 500;
+const SPEED = 0.5;
+
+type Synced = SyncedState<Seen<typeof State>, Types["input"]>;
+
+/** While there is one, the page draws its state in the place of the live one. */
+export let goal: { replay: Replay<Types>; synced: Synced } | undefined;
+
+const button = element<HTMLButtonElement>("goal");
+
+export function offerReplays(game: Rookery, match: Match<Types>, live: Synced): void {
+  // The recording is a few seconds behind the match, so it may lack the mark of a goal that this page has just seen.
+  let seenMs = 0;
+  live.onField("cheer", (cheer) => {
+    if (cheer) seenMs = live.time;
+    if (live.state.goals.red + live.state.goals.blue > 0) button.hidden = isInTimeline;
+  });
+  button.onclick = async () => {
+    // The space bar is for kicking, and would press a button that has the focus.
+    button.blur();
+    if (goal) return stop();
+    button.disabled = true;
+    await start(game, match, seenMs).catch(stop);
+    button.disabled = false;
+  };
+}
+
+async function start(game: Rookery, match: Match<Types>, seenMs: number): Promise<void> {
+  const replay = await game.replay<Types>(match, { at: seenMs - BEFORE_MS, paused: true });
+  goal = { replay, synced: await sync(replay, State) };
+  const goalMs = Math.max(seenMs, replay.marks.at(-1)?.at ?? 0);
+  await replay.seek(goalMs - BEFORE_MS);
+  replay.on("progress", (time) => time > goalMs + AFTER_MS && stop());
+  replay.on("ended", () => stop());
+  replay.on("error", stop);
+  replay.speed = SPEED;
+  replay.play();
+  button.textContent = "Back to the game";
+}
+
+function stop(error?: Error): void {
+  if (error) showStatus(error.message);
+  goal?.replay.leave();
+  goal = undefined;
+  button.textContent = "Replay the last goal";
+}
