@@ -16,6 +16,7 @@ pub mod names;
 pub mod notifications;
 pub mod op;
 pub mod read_only;
+pub mod recording;
 pub mod relations;
 pub mod requests;
 pub mod schedule;

@@ -7,6 +7,9 @@ import { RequestError } from "./request-error.ts";
 /** Numbers below are those of the author's own requests. */
 export const FIRST_AWAITED = 2 ** 31;
 
+/** The number of all requests about the recording, for which nothing waits. Its bytes spell "mark". */
+export const RECORDING_REQUEST = 0x6d61726b;
+
 export type EntryRow = [key: string, data: Payload, version: string];
 
 /** Entries, or the word of an error. */

@@ -1,10 +1,12 @@
 // The backend of one instance of a script. Only a script that uses the backend evaluates this module and those that it alone imports.
 
-import type { Awaited } from "./awaited.ts";
+import { text } from "./arguments.ts";
+import { type Awaited, RECORDING_REQUEST } from "./awaited.ts";
 import { KeyedCommit } from "./commit.ts";
 import { CALLED, type Declarations } from "./declarations.ts";
 import { NAME } from "./facts.ts";
 import type { Host } from "./host.ts";
+import { inspect } from "./inspect.ts";
 import { Invocation } from "./invocation.ts";
 import { Refusal } from "./refusal.ts";
 import { Requests } from "./requests.ts";
@@ -31,6 +33,14 @@ export class Backend {
     const requests = new Requests(this.host, this.awaited, this.declared);
     Object.assign(ctx, requests.services());
     ctx.commit = (key) => new KeyedCommit(requests, this.host, key);
+    const note = (request: object): void => this.host.ask(RECORDING_REQUEST, JSON.stringify(request));
+    // The cut keeps a text that is too long anyway from failing the call.
+    ctx.mark = (given) => note({ op: "mark", at: this.host.now(), text: text("a mark", given).slice(0, 1_000).toWellFormed() });
+    ctx.keepRecording = (days) => {
+      if (!(typeof days === "number" && days > 0))
+        throw new TypeError(`keepRecording takes a number of days above 0, not ${inspect(days)}`);
+      note({ op: "keep_recording", days: days === Infinity ? undefined : days });
+    };
   }
 
   /** The declarations for the manifest. */

@@ -20,6 +20,9 @@ export function contextOf(channel: Channel, timeouts: Timeouts, matchId: () => s
     leaderboard: needBackend,
     relations: needBackend,
     http: needBackend,
+    mark: needBackend,
+    keepRecording: needBackend,
+    watchers: 0,
     send(to, data) {
       if (typeof to === "number") host.send(TO.one, to, encode(data));
       else if (to === "everyone" || to === "players" || to === "spectators") host.send(TO[to], 0, encode(data));

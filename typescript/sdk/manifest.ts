@@ -18,6 +18,7 @@ const DEFAULTS: Required<Manifest> = {
   listed: true,
   comeBack: false,
   emptyMs: 0,
+  watchDelayMs: 0,
   joinsAwait: "requests",
   cpuMs: 0,
   stateCpuMs: 0,
@@ -27,6 +28,8 @@ const DEFAULTS: Required<Manifest> = {
   pace: false,
   extra: {},
 };
+
+const WATCH_DELAY_MS_MAX = 900_000;
 
 /** In the order of match.wit. */
 const CHOICES: Record<string, unknown[]> = {
@@ -53,6 +56,9 @@ export function manifestOf(logic: MatchClass): Required<Manifest> {
   }
   if (logic.prototype.tick && logic.manifest.tickHz === undefined) {
     throw new TypeError("`tick` would never be called: the manifest needs `tickHz`");
+  }
+  if ((logic.manifest.watchDelayMs ?? 0) > WATCH_DELAY_MS_MAX) {
+    throw new TypeError(`\`watchDelayMs\` of the manifest must be 0 to ${WATCH_DELAY_MS_MAX}, not ${logic.manifest.watchDelayMs}`);
   }
   checkPace(logic.manifest);
   if (logic.prototype.save && !logic.prototype.load) throw new TypeError("a match with `save` needs `load`");
@@ -94,6 +100,7 @@ export function manifestRow(whole: Required<Manifest>): unknown[] {
     pace,
     comeBack,
     emptyMs,
+    watchDelayMs,
     joinsAwait: __,
     ...manifest
   } = whole;
@@ -102,7 +109,8 @@ export function manifestRow(whole: Required<Manifest>): unknown[] {
   const { hz = manifest.tickHz, except = [] } = typeof pace === "object" ? { ...pace } : {};
   const paced = pace !== false && { "paced-hz": hz, "paced-except": JSON.stringify(except.map(String)) };
   const failing = failingPlayers !== "slow" && { "failing-players": failingPlayers };
-  const extra = { ...own, ...staying, ...budgets, ...paced, ...failing, ...(accepts !== "any" && { accepts }) };
+  const delay = watchDelayMs > 0 && { "watch-delay-ms": watchDelayMs };
+  const extra = { ...own, ...staying, ...delay, ...budgets, ...paced, ...failing, ...(accepts !== "any" && { accepts }) };
   const values = Object.entries(manifest).map(([key, value]) => CHOICES[key]?.indexOf(value) ?? value);
   return [...values, Object.keys(extra).length, ...Object.entries(extra).flat().map(String)].map((value) =>
     typeof value === "string" ? value.toWellFormed() : value,

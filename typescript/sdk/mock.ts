@@ -12,6 +12,7 @@ import { MockBackend } from "./mock-backend.ts";
 import { passGate } from "./mock-gate.ts";
 import { perform } from "./mock-outbox.ts";
 import { MockPace } from "./mock-pace.ts";
+import type { MockRecording } from "./mock-recording.ts";
 import { scanned } from "./mock-store.ts";
 import type { Trouble } from "./mock-trouble.ts";
 import { type Asked, Recorder, type Request } from "./recorder.ts";
@@ -75,6 +76,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   readonly #lapsed = new Map<string, Seat>();
   #runner: Runner;
   #tickedMs = 0;
+  #watchers = 0;
   #isOver = false;
   #hasAwaited = false;
   #isHeld = false;
@@ -131,6 +133,17 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   /** What the match has set and logged, and who sits in it. */
   get node(): Readonly<Pick<Recorder, "seats" | "label" | "isJoinable" | "backfill" | "lines" | "nowMs">> {
     return this.#node;
+  }
+
+  /** What the match has passed to `ctx.mark` and `ctx.keepRecording`. */
+  get recording(): Readonly<Pick<MockRecording, "marks" | "keptDays">> {
+    return this.#node.recording;
+  }
+
+  /** Sets `ctx.watchers`. */
+  setWatchers(watchers: number): void {
+    this.#watchers = watchers;
+    this.#call((runner) => runner.signal("audience", JSON.stringify({ watchers })));
   }
 
   /** Seats a player, whose id is their name. Unless they are transferred, the gate `join` of the option `backend` is asked first. */
@@ -317,6 +330,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
       throw error;
     }
     this.signal({ topic: "match.resumed", reason });
+    if (this.#watchers > 0 && !this.#isOver) this.setWatchers(this.#watchers);
   }
 
   #runnerOf(logic: MatchClass<object>): Runner {

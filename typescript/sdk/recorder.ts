@@ -1,7 +1,9 @@
 // The node's side of a match in tests: it keeps what the match asks for.
 
+import { RECORDING_REQUEST } from "./awaited.ts";
 import type { Codec } from "./codec.ts";
 import { engine, type Host, type Payload, SCAN, TO } from "./host.ts";
+import { MockRecording } from "./mock-recording.ts";
 import { MockLedger } from "./mock-trouble.ts";
 import type { Replica } from "./replica.ts";
 import type { LeaveReason, Player, Seat } from "./rookery.d.ts";
@@ -38,6 +40,7 @@ export class Recorder implements Host {
   readonly scans = new Map<number, { prefix: string; cursor: string | undefined; limit: number }>();
   readonly lines: string[] = [];
   readonly ledger = new MockLedger();
+  readonly recording = new MockRecording();
   label: Record<string, string> = {};
   finished: { result: unknown } | undefined;
   isJoinable = true;
@@ -215,7 +218,12 @@ export class Recorder implements Host {
   }
 
   ask(request: number, json: string): void {
-    this.asked.push({ kind: "ask", request, fields: JSON.parse(json) });
+    if (request !== RECORDING_REQUEST) {
+      this.asked.push({ kind: "ask", request, fields: JSON.parse(json) });
+      return;
+    }
+    const why = this.recording.take(JSON.parse(json));
+    if (why) this.ledger.count("request_failed", undefined, `a request about the recording is dropped: ${why}`);
   }
 
   openBackfill(seats: number): void {

@@ -59,8 +59,10 @@ export interface Manifest {
   minPlayers?: number;
   /** Default: 8. */
   maxPlayers?: number;
-  /** Default: 0. */
+  /** Spectators with a seat, up to the operator's limit of usually 1,000. An audience needs none: see the gate `watch`. Default: 0. */
   maxSpectators?: number;
+  /** How far watchers and replays stay behind the running match, up to 900,000. Default: 0. */
+  watchDelayMs?: number;
   /** How long a seat is kept for a player whose connection dropped. Default: 15,000. */
   graceMs?: number;
   /**
@@ -337,6 +339,12 @@ export interface Context<T extends MatchTypes = MatchTypes> extends Services {
   openBackfill(seats: number): void;
   /** Withdraws the request of `openBackfill`. Players whose seats are reserved may still come. */
   closeBackfill(): void;
+  /** How many watch without a seat. It changes at most every 2 s, and is 0 for a moment after an upgrade or a restore. */
+  readonly watchers: number;
+  /** Names this moment for those who replay the match. Every viewer sees all marks: at most 500, each of up to 200 bytes. */
+  mark(text: string): void;
+  /** Keeps the match's recording for so many days after its end, up to the operator's limit, which `Infinity` asks for. */
+  keepRecording(days: number): void;
 }
 
 /** The names of a class's methods. Without `match` in the match's types, any text. */

@@ -1,7 +1,7 @@
 // The exports of match.wit, as calls of the author's class. The engine calls a runner, and so does the mock host. Records are arrays.
 
 import { watchLoad, watchSave } from "./adapters.ts";
-import { type Answer, Awaited, FIRST_AWAITED } from "./awaited.ts";
+import { type Answer, Awaited, FIRST_AWAITED, RECORDING_REQUEST } from "./awaited.ts";
 import type { Backend } from "./backend.ts";
 import { CODECS, type Codec, decodeForeign } from "./codec.ts";
 import { declare, listTopLevel } from "./constants.ts";
@@ -166,6 +166,12 @@ export class Runner {
   }
 
   answer(request: number, rows: Answer): void {
+    if (request === RECORDING_REQUEST && this.backend) {
+      // Entries come from a node of 0.3.0, which does not know the request.
+      if (typeof rows === "string") report(this.host, "request_failed", "", `a request about the recording is dropped: ${rows}`, UNLOGGED);
+      this.synced?.skip();
+      return;
+    }
     if (request >= FIRST_AWAITED) {
       if (this.awaited.answer(request, rows)) {
         this.starting.advance();
@@ -190,6 +196,11 @@ export class Runner {
   signal(topic: string, data: string): void {
     if (topic === "rookery.call" && this.backend) {
       this.backend.invocation.begin(data);
+      return;
+    }
+    if (topic === "audience") {
+      Reflect.set(this.ctx, "watchers", JSON.parse(data).watchers);
+      this.synced?.skip();
       return;
     }
     if (this.synced && topic === "match.ending") this.synced.isDue = true;

@@ -40,6 +40,28 @@ export interface Gates {
    * client's. Players who come back or are transferred skip it.
    */
   join?(ctx: FunctionContext, data: Joining): unknown;
+  /**
+   * Asked before a client watches a match of this module without a seat. Without this gate nobody may. `true` allows the audience's view
+   * and the viewer's own seats. `{ seats: [1, 3] }` and `{ seats: "all" }` allow others too.
+   */
+  watch?(ctx: FunctionContext, asked: Viewing): unknown;
+  /** The same for a replay. With this gate the module's matches are recorded, unless the operator has set `record`. */
+  replay?(ctx: FunctionContext, asked: Viewing): unknown;
+}
+
+/** The input of the gates `watch` and `replay`. The viewer is `ctx.player`. */
+export interface Viewing {
+  /** The match's id. It admits to a seat, so keep it out of a refusal. */
+  match: string;
+  private: boolean;
+  /** What the match has set by `ctx.setLabel`. */
+  label: Record<string, string>;
+  /** False once the match is over. */
+  running: boolean;
+  /** Its players and bots: the present ones, or for a replay all in the recording. */
+  players: { seat: number; player: string; name: string; role: "player" | "bot" }[];
+  /** The client's data: any JSON, or none. */
+  data?: unknown;
 }
 
 /** The input of the gate `join`. */

@@ -20,6 +20,7 @@ interface Remembered {
 export class Synced {
   /** Whether the current call syncs. */
   isDue = false;
+  private isSkipped = false;
   /** None until the match has started or loaded. engine/seen.c reads it. */
   private game: { state?: unknown } | undefined;
   /** The value that the last sync found in the field. */
@@ -71,9 +72,18 @@ export class Synced {
     this.isDue = true;
   }
 
+  /** The current call runs none of the author's code, so it needs no sync. */
+  skip(): void {
+    this.isSkipped = this.isDue;
+  }
+
   /** Called at the end of each call but `save`, after the jobs of its promises. */
   settled(): void {
     if (!this.isDue) return;
+    if (this.isSkipped) {
+      this.isSkipped = false;
+      return;
+    }
     this.isDue = !this.isTicking;
     const state = this.game?.state;
     if (state !== this.state) for (let table = 0; table < this.tables.tables.length; table++) touch(this.plan, table);

@@ -5,7 +5,16 @@
 use std::collections::BTreeSet;
 
 /// The methods of a context that need the backend.
-const METHODS: [&str; 6] = ["commit", "counter", "counters", "http", "leaderboard", "relations"];
+const METHODS: [&str; 8] = [
+    "commit",
+    "counter",
+    "counters",
+    "http",
+    "keepRecording",
+    "leaderboard",
+    "mark",
+    "relations",
+];
 
 /// The methods of a match whose first parameter is the context.
 const CALLS: [&str; 11] = [

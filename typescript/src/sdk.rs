@@ -47,6 +47,7 @@ pub static SDK: &[(&str, &str)] = files!(
     "mock-gate.ts",
     "mock-outbox.ts",
     "mock-pace.ts",
+    "mock-recording.ts",
     "mock-store.ts",
     "mock-trouble.ts",
     "mock.ts",

@@ -53,6 +53,7 @@ pub(crate) mod executor;
 pub(crate) mod json;
 mod numbered;
 mod requests;
+pub(crate) mod watching;
 
 pub use answers::{
     Applied, BoardPage, Committed, Created, Failed, GroupRole, Listed, Ranked, Relation, RelationPage, RelationState,
@@ -67,3 +68,4 @@ pub use executor::{Awaited, Pending};
 pub use json::Owner;
 pub use numbered::Numbered;
 pub use requests::{BoardQuery, Http, NewMatch, RelationQuery, Way};
+pub use watching::{ViewedPlayer, Viewing, Views};

@@ -34,6 +34,8 @@ pub(crate) trait Imports {
     fn is_new_misfit(&mut self, kind: &str) -> bool;
     /// Is no import: each side keeps the id from the match's setup.
     fn match_id(&self) -> String;
+    /// Is no import: each side keeps the number from the signal `audience`.
+    fn watchers(&self) -> u32;
     fn tell(&mut self, request: u32, target: &str, data: &[u8]);
     fn transfer(&mut self, request: u32, seat: Seat, target: &str, ctx: &[u8]);
     fn say(&mut self, channel: &str, text: &str);

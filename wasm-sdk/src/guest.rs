@@ -6,8 +6,9 @@ mod requests;
 mod starting;
 mod tables;
 
-use std::cell::{OnceCell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 
+use crate::backend::watching::{RECORDING_REQUEST, watchers_in};
 use crate::context::{Context, Imports, Level, Place, take_cursor};
 use crate::inputs::Misfits;
 use crate::manifest::{Codec, Durability, Manifest};
@@ -36,6 +37,7 @@ pub mod bindings {
 
 thread_local! {
     static MATCH_ID: OnceCell<String> = const { OnceCell::new() };
+    static WATCHERS: Cell<u32> = const { Cell::new(0) };
     static MISFITS: RefCell<Misfits> = RefCell::default();
 }
 
@@ -215,6 +217,14 @@ impl<S: Slot> bindings::Guest for S {
     }
 
     fn answer(request: u32, outcome: Result<Vec<bindings::Entry>, String>) {
+        if request == RECORDING_REQUEST {
+            // Entries come from a node of 0.3.0, which does not know the request.
+            if let Err(why) = outcome {
+                let line = format!("trouble:request_failed\t\ta request about the recording is dropped: {why}");
+                Node.log(Level::Debug, &line);
+            }
+            return;
+        }
         let mut outcome = match outcome {
             Ok(entries) => Ok(entries.into_iter().map(entry).collect()),
             Err(reason) => Err(Failure::from(reason.as_str())),
@@ -230,6 +240,9 @@ impl<S: Slot> bindings::Guest for S {
     }
 
     fn signal(topic: String, data: String) {
+        if let Some(watchers) = watchers_in(&topic, &data) {
+            return WATCHERS.set(watchers);
+        }
         if S::call(&topic, &data) {
             return;
         }
@@ -341,6 +354,10 @@ impl Imports for Node {
         MATCH_ID
             .with(|id| id.get().cloned())
             .expect("the node calls start or load first")
+    }
+
+    fn watchers(&self) -> u32 {
+        WATCHERS.get()
     }
 
     fn tell(&mut self, request: u32, target: &str, data: &[u8]) {

@@ -122,6 +122,11 @@ impl Manifest {
         self.extra("empty-ms", &ms.to_string())
     }
 
+    /// Keeps watchers and replays this far behind the running match, up to 900,000.
+    pub fn watch_delay_ms(self, ms: u32) -> Self {
+        self.extra("watch-delay-ms", &ms.to_string())
+    }
+
     /// Makes joins and transfers wait while the timer with this id is set. Set it in [`start`](crate::Match::start), and cancel it in the
     /// [`answer`](crate::Match::answer) that makes the match ready. If it fires first, the players get in unless
     /// [`timer`](crate::Match::timer) finishes the match or sets it again.
@@ -228,6 +233,12 @@ impl Manifest {
         }
         if self.tick_hz > 128 {
             faults.push(format!("{} ticks a second are more than 128", self.tick_hz));
+        }
+        if let Some(ms) = self
+            .property("watch-delay-ms")
+            .filter(|ms| !matches!(ms.parse::<u32>(), Ok(..=900_000)))
+        {
+            faults.push(format!("a delay of {ms} ms for watchers is not 0 to 900000"));
         }
         if self.max_players == 0 {
             faults.push("a match without players".to_owned());

@@ -52,6 +52,7 @@ mod outputs;
 mod pace;
 mod recorder;
 mod tables;
+mod watching;
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -60,6 +61,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::backend::watching::watchers_in;
 use crate::backend::{Committed, decode};
 use crate::context::{Context, Level, take_cursor};
 use crate::matches::Match;
@@ -657,7 +659,10 @@ impl<M: Match> Host<M> {
 
     fn signal_text(&mut self, signal: Signal) {
         self.steps.push(Step::Signal(signal.clone()));
-        self.hear(signal);
+        match watchers_in(&signal.topic, &signal.data) {
+            Some(watchers) => self.ctx.host.watchers = watchers,
+            None => self.hear(signal),
+        }
     }
 
     fn hear(&mut self, signal: Signal) {

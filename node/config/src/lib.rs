@@ -214,17 +214,10 @@ impl Config {
         rules.and_then(|rules| rules.namespace.as_deref()).unwrap_or(module)
     }
 
-    /// Whether this match of a module is recorded whole.
-    pub fn records(&self, module: &str, match_id: MatchId) -> bool {
+    /// Whether this match of a module is recorded whole. None if the operator leaves that to the module.
+    pub fn records(&self, module: &str, match_id: MatchId) -> Option<bool> {
         let own = self.modules.by_name.get(module).and_then(|rules| rules.record);
-        own.unwrap_or(self.matches.record).includes(match_id)
-    }
-
-    /// Whether any match can be recorded whole.
-    pub fn records_any(&self) -> bool {
-        let own = self.modules.by_name.values().filter_map(|rules| rules.record);
-        own.chain([self.matches.record])
-            .any(|share| share != RecordShare::FAILED)
+        Some(own.or(self.matches.record)?.includes(match_id))
     }
 
     /// The files of `cluster.ca`, `cluster.cert` and `cluster.key`, if all are set.

@@ -396,8 +396,9 @@ section! {
         /// nothing is written to the database, and records do not say how calls have failed.
         log: Size = Size::kib(64),
         /// Which matches are recorded from start to end, of modules without a `record` of their own: `"all"`, a share such as `"10%"`, or
-        /// `"failed"`, which keeps only the last moments of those that fail. `rookery dev` sets `"all"`.
-        record: RecordShare = RecordShare::FAILED,
+        /// `"failed"`, which keeps only the last moments of those that fail. When it is not set, it is `"all"` for modules with the gate
+        /// `replay` and `"failed"` for others. `rookery dev` sets `"all"`.
+        record: Option<RecordShare> = None,
         /// The largest whole recording of one match, 256 MiB at most. It stops at this size, and the match plays on. Raise it for long matches.
         recording_size: Size = Size::mib(64),
         /// The size of all whole recordings in the database. The oldest of ended matches make room for new ones. If running matches fill it,
@@ -405,6 +406,12 @@ section! {
         recordings_total: Size = Size::mib(4_096),
         /// How long a whole recording is kept after its match has ended or it has stopped; no longer than `records_for`.
         recordings_for: Duration = Duration::from_secs(3 * 86_400),
+        /// The longest that a match can have its recording and its record kept after its end, by `keepRecording`. Lower it if your privacy
+        /// policy promises less; `0s` lets no match do so. It does not shorten what was granted before.
+        recordings_for_max: Duration = Duration::from_secs(30 * 86_400),
+        /// The most spectators who can join one match, whatever its manifest allows. Each hears of all others, so twice as many cost four times
+        /// as much. Raise it only for a game that cannot use an audience instead.
+        spectators_max: u32 = 1_000,
         /// Threads that run match logic; 0 is one a processor. Lower it to leave processors to other programs.
         threads: u32 = 0,
     }

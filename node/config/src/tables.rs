@@ -17,7 +17,7 @@ section! {
         /// modules the same one if a shop shall spend what a duel awards. What was stored under another stays there.
         namespace: Option<String> = None,
         /// Which of its matches are recorded from start to end: `"all"`, a share such as `"10%"`, or `"failed"`, which keeps only the last
-        /// moments of those that fail. When it is not set, `matches.record` applies, which is `"failed"` by default.
+        /// moments of those that fail. When it is not set, `matches.record` applies.
         record: Option<RecordShare> = None,
     }
 }

@@ -173,6 +173,10 @@ pub const MIGRATIONS: &[Migration] = &[
         sql: migration!("0031_releases"),
         min_build: 1,
     },
+    Migration {
+        sql: migration!("0032_kept_recordings"),
+        min_build: 1,
+    },
 ];
 
 /// On PostgreSQL, nodes that start at the same time wait here for each other, for longer than a statement may usually

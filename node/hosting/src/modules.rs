@@ -575,6 +575,14 @@ impl Modules {
         ready.map(|(digest, _)| *digest).collect()
     }
 
+    /// The names of the components in memory that have this gate.
+    pub(crate) fn compiled_with_gate(&self, gate: &str) -> Vec<String> {
+        let compiled = self.compiled();
+        let manifests = compiled.values().filter_map(|cell| Some(cell.get()?.manifest()));
+        let gated = manifests.filter(|manifest| manifest.has_gate(gate));
+        gated.map(|manifest| manifest.name.clone()).collect()
+    }
+
     fn is_compiled(&self, digest: &Digest) -> bool {
         self.compiled().get(digest).is_some_and(|cell| cell.initialized())
     }

@@ -175,7 +175,7 @@ impl Matches {
                 &image.into_snapshot(),
                 journal.iter().map(|batch| &batch.records),
                 &versions,
-                &|start| context.config().records(&start.module, start.match_id),
+                &|manifest, id| crate::recordings::wanted::is_recorded(context.config(), manifest, id),
             );
             reservation.settle();
             match rebuilt {

@@ -6,8 +6,10 @@
 //! that nobody fetches is dropped.
 
 mod backlog;
+pub mod notes;
 pub mod reading;
 pub mod recorder;
+pub mod wanted;
 pub mod whole;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -387,8 +387,8 @@ impl Replicator {
             let replays = self.with_copies(|copies| copies.expect_take_over(&owner));
             let context = Arc::clone(&self.parts.context);
             let (capacity, owned) = (&self.parts.capacity, self.parts.executor.owned());
-            ahead::replay(replays, capacity, owned, move |start| {
-                context.config().records(&start.module, start.match_id)
+            ahead::replay(replays, capacity, owned, move |manifest, id| {
+                crate::recordings::wanted::is_recorded(context.config(), manifest, id)
             })
             .await;
         }
@@ -516,6 +516,11 @@ pub fn ignores_join_gate(member: &Member) -> bool {
 /// Whether a member is of a version that knows no passwords of rooms.
 pub(crate) fn lacks_passwords(member: &Member) -> bool {
     states(member, RECORDS_4) == Some(false)
+}
+
+/// Whether a member is too old to stream a match to an audience.
+pub fn lacks_audiences(member: &Member) -> bool {
+    lacks_passwords(member)
 }
 
 /// Whether a member has this among its formats; none if they have not arrived.

@@ -353,6 +353,7 @@ impl Matches {
                 MatchKind::Zone => None,
             },
             empty_max_ms: rules.empty_max.as_millis() as u64,
+            spectators_max: rules.spectators_max,
             password: start_record::password_of(row),
             private: row.private,
             reserve_ms: self.context.config().queues.reserve.as_millis() as u64,

@@ -22,6 +22,7 @@ use super::grouped::{Key, Kind, Rank};
 use super::nodes::NodeLife;
 use super::personal::marks::in_list;
 use super::personal::webhooks;
+use super::recorded::keeping;
 use super::sql::{Arg, Row, Sql, Transaction, args};
 use super::text::{hex, readable};
 use super::tombstones::Excluded;
@@ -287,8 +288,10 @@ const COUNT_ALIVE: Sql = Sql::both("select count(*) as alive from matches where 
 
 const CLEAR_QUICK_KEY: Sql = Sql::both("update matches set quick_key = null where id = $1 returning id");
 
+const BETWEEN: Sql = Sql::both("select id from matches where id >= $1 and id <= $2 order by id");
+
 const LONG_OVER: Sql = Sql::both(
-    "select id from matches where ended_at is not null and ended_at < (select now_ms from clock) - $1
+    "select id from matches where ended_at is not null and kept_for is null and ended_at < (select now_ms from clock) - $1
      order by ended_at limit $2",
 );
 const SWEEP: Sql = in_list!("delete from matches where id");
@@ -424,10 +427,18 @@ impl Store {
         .await
     }
 
-    /// Deletes at most `limit` matches that ended longer ago than this, and returns how many it deleted.
+    /// The matches from `first` to `last`, whatever their status. The caller keeps the range narrow.
+    #[near]
+    pub async fn match_ids_between(&self, first: MatchId, last: MatchId) -> Result<Vec<MatchId>, StoreError> {
+        let rows = self.read("list_matches", &BETWEEN, args![first.to_string(), last.to_string()]);
+        rows.await?.iter().map(|row| row.parse("id")).collect()
+    }
+
+    /// Deletes at most `limit` matches that ended longer ago than this and are not kept with their recordings, and returns how many it deleted.
     #[near]
     pub async fn sweep_matches(&self, over_for_ms: u64, limit: u32) -> Result<usize, StoreError> {
         self.write_by_age("sweep", async |transaction| {
+            keeping::release_rows(transaction, limit).await?;
             let over = ids(&transaction.rows(&LONG_OVER, args![over_for_ms, limit]).await?)?;
             if over.is_empty() {
                 return Ok(0);

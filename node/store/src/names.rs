@@ -31,7 +31,7 @@ pub enum ClaimError {
     Store(#[from] StoreError),
 }
 
-const CLAIMANT: Sql = Sql {
+pub(crate) const CLAIMANT: Sql = Sql {
     sqlite: "select 1 as one from matches where id = $1 and epoch = $2 and ended_at is null",
     postgres: "select 1::bigint as one from matches where id = $1 and epoch = $2 and ended_at is null for share",
 };

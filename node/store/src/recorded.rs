@@ -4,6 +4,8 @@
 //! A recording is deleted in two steps. It becomes void at once, and nobody reads or continues it. Its pieces then go in small transactions.
 
 mod append;
+pub(crate) mod keeping;
+mod marks;
 pub(crate) mod removal;
 
 use std::collections::BTreeMap;
@@ -63,6 +65,8 @@ const READ_PIECES: Sql = Sql::both(
     "select number, epoch, piece from recording_pieces where match_id = $1 and number > $2 order by number limit $3",
 );
 
+const IS_ERASED: Sql = Sql::both("select match_id from erased_matches where match_id = $1");
+
 const USES_MODULE: Sql = Sql::both("select digest from recording_pieces where digest = $1 order by digest limit 1");
 
 #[boxed]
@@ -89,6 +93,12 @@ impl Store {
             })
         };
         self.large("read_recording", work).await?.iter().map(piece).collect()
+    }
+
+    /// Whether an erasure has deleted or prevented the whole recording of this match, which may still run.
+    pub async fn is_recording_erased(&self, id: MatchId) -> Result<bool, StoreError> {
+        let rows = self.read("read_recording", &IS_ERASED, args![id.to_string()]);
+        Ok(!rows.await?.is_empty())
     }
 
     /// Whether a whole recording needs this version of a module to be replayed.

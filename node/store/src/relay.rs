@@ -93,6 +93,7 @@ macro_rules! served {
 }
 
 served! {
+    add_recording_mark_served match_ids_between_served prolong_recording_served recording_marks_served
     activate_release_served put_chunks_served remove_chunks_served remove_released_module_served remove_releases_served want_chunks_served
     add_boards_served add_operator_served append_line_served append_log_rows_served append_recordings_served apply_effects_served
     are_apart_served ban_of_served barred_among_served begin_erasure_served board_scores_served claim_account_served

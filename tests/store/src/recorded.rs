@@ -8,6 +8,10 @@ suite! {
     recordings_stop_at_their_bounds_and_ended_ones_make_room,
     a_recording_expires_once_it_has_ended_and_is_deleted_in_steps,
     an_erasure_deletes_the_recording_of_a_match_that_still_runs,
+    marks_count_once_are_bounded_and_go_with_their_recording,
+    a_kept_recording_and_its_row_stay_until_their_own_time,
+    kept_recordings_make_room_last,
+    a_range_of_ids_has_its_ends_and_matches_of_any_status,
 }
 
 /// A piece of 872 bytes counts as 1,000, and a recording's own row as 128.
@@ -24,6 +28,28 @@ const WIDE: RecordingLimits = RecordingLimits {
     match_bytes: 1 << 20,
     total_bytes: 1 << 20,
 };
+
+const HOUR_MS: u64 = 3_600_000;
+
+async fn mark(store: &Store, id: MatchId, at_ms: u64, text: &str) -> bool {
+    store.add_recording_mark(id, 1, at_ms, text).await.unwrap().unwrap()
+}
+
+async fn stored_marks(store: &Store) -> usize {
+    store
+        .read(&Sql::both("select at from recording_marks"), args![])
+        .await
+        .unwrap()
+        .len()
+}
+
+/// Deletes the recordings and rows of all ended matches that are not kept.
+async fn sweep(store: &Store) {
+    tokio::time::sleep(Duration::from_millis(20)).await;
+    store.expire_recordings(1).await.unwrap();
+    store.sweep_matches(1, 100).await.unwrap();
+    while store.delete_void_recordings().await.unwrap() {}
+}
 
 async fn running(store: &Store) -> MatchId {
     let new = NewMatch {
@@ -128,13 +154,131 @@ async fn an_erasure_deletes_the_recording_of_a_match_that_still_runs(place: &Pla
     store.note_players(&[(hers, ana)]).await.unwrap();
     let pieces = [piece(hers, 872), piece(other, 872)];
     store.append_recordings(&pieces, WIDE).await.unwrap();
+    store.prolong_recording(hers, 1, HOUR_MS).await.unwrap().unwrap();
+    assert!(mark(&store, hers, 1, "Ana scores").await);
     store.begin_erasure(ana, ErasureCause::Player).await.unwrap();
     let until = Instant::now() + Duration::from_secs(60);
     assert!(store.continue_erasure(ana, &[], until).await.unwrap().is_done);
     assert_eq!(held(&store).await, (1_128, 1));
+    mark(&store, hers, 2, "Ana again").await;
+    assert_eq!(stored_marks(&store).await, 0);
+    assert!(store.is_recording_erased(hers).await.unwrap() && !store.is_recording_erased(other).await.unwrap());
     let appended = store.append_recordings(&pieces, WIDE).await.unwrap();
     assert_eq!(
         (appended.closed, held(&store).await),
         (BTreeSet::from([hers]), (2_128, 2))
     );
+}
+
+async fn marks_count_once_are_bounded_and_go_with_their_recording(place: &Place) {
+    let store = place.open().await;
+    let id = running(&store).await;
+    for (at_ms, text) in [(900, "Zoë's goal"), (0, "start"), (900, "Zoë's goal")] {
+        assert!(mark(&store, id, at_ms, text).await);
+    }
+    assert!(
+        store
+            .add_recording_mark(id, 2, 5, "of another epoch")
+            .await
+            .unwrap()
+            .is_err()
+    );
+    store.append_recordings(&[piece(id, 1)], WIDE).await.unwrap();
+    let marks = store.recording_marks(id).await.unwrap();
+    let marks: Vec<_> = marks.iter().map(|mark| (mark.at, mark.text.as_str())).collect();
+    assert_eq!(marks, [(0, "start"), (900, "Zoë's goal")]);
+
+    for at_ms in 2..=500 {
+        assert_eq!(mark(&store, id, at_ms, "more").await, at_ms < 500);
+    }
+    assert!(mark(&store, id, 0, "start").await, "a repeat is no excess");
+    store.finish_match(end_of(id, 1)).await.unwrap();
+    tokio::time::sleep(Duration::from_millis(20)).await;
+    assert!(store.expire_recordings(1).await.unwrap());
+    assert_eq!(
+        (
+            store.recording_marks(id).await.unwrap().len(),
+            stored_marks(&store).await
+        ),
+        (0, 500)
+    );
+    while store.delete_void_recordings().await.unwrap() {}
+    assert_eq!(stored_marks(&store).await, 0);
+}
+
+async fn a_kept_recording_and_its_row_stay_until_their_own_time(place: &Place) {
+    let store = place.open().await;
+    let mut cases = Vec::new();
+    // What is asked before the only piece, what after it, and whether the recording stays.
+    for (before, after, stays) in [
+        (None, None, false),
+        (Some(HOUR_MS), None, true),
+        (None, Some(u64::MAX), true),
+        (Some(HOUR_MS), Some(1), false),
+    ] {
+        let id = running(&store).await;
+        let keep = async |for_ms: Option<u64>| {
+            if let Some(for_ms) = for_ms {
+                store.prolong_recording(id, 1, for_ms).await.unwrap().unwrap();
+            }
+        };
+        keep(before).await;
+        store.append_recordings(&[piece(id, 1)], WIDE).await.unwrap();
+        keep(after).await;
+        assert!(store.prolong_recording(id, 2, HOUR_MS).await.unwrap().is_err());
+        store.finish_match(end_of(id, 1)).await.unwrap();
+        cases.push((id, stays));
+    }
+    sweep(&store).await;
+    for (case, (id, stays)) in cases.into_iter().enumerate() {
+        let row = store.read_match(id).await.unwrap();
+        assert_eq!(
+            (recorded(&store, id).await.is_some(), row.is_some()),
+            (stays, stays),
+            "case {case}"
+        );
+    }
+    // As a leader of 0.3.0 does.
+    let delete = Sql::both("delete from matches");
+    let deleted = store.write(async |transaction| transaction.script(&delete).await);
+    deleted.await.unwrap();
+    sweep(&store).await;
+    assert_eq!(held(&store).await, (0, 0));
+}
+
+async fn kept_recordings_make_room_last(place: &Place) {
+    let store = place.open().await;
+    let (kept, usual, live) = (running(&store).await, running(&store).await, running(&store).await);
+    let limits = RecordingLimits {
+        total_bytes: 2_500,
+        ..WIDE
+    };
+    let append = async |id| {
+        store
+            .append_recordings(&[piece(id, 872)], limits)
+            .await
+            .unwrap()
+            .evicted
+    };
+    store.prolong_recording(kept, 1, HOUR_MS).await.unwrap().unwrap();
+    for id in [kept, usual] {
+        append(id).await;
+        store.finish_match(end_of(id, 1)).await.unwrap();
+    }
+    assert_eq!((append(live).await, recorded(&store, usual).await), (1, None));
+    assert_eq!((append(live).await, recorded(&store, kept).await), (1, None));
+    while store.delete_void_recordings().await.unwrap() {}
+    sweep(&store).await;
+    assert!(store.read_match(kept).await.unwrap().is_none(), "nothing keeps its row");
+}
+
+async fn a_range_of_ids_has_its_ends_and_matches_of_any_status(place: &Place) {
+    let store = place.open().await;
+    let (first, next) = (7 << 80, 8 << 80);
+    let ids = [first - 1, first, first + (10 << 75), next - 1, next].map(MatchId::from_u128);
+    for id in ids {
+        store.create_match(NewMatch { id, ..new_match() }).await.unwrap();
+    }
+    store.finish_match(end_of(ids[2], 1)).await.unwrap();
+    assert_eq!(store.match_ids_between(ids[1], ids[3]).await.unwrap(), ids[1..4]);
 }

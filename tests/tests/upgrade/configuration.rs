@@ -158,6 +158,9 @@ fn variable(key: &str, value: &Value) -> Option<(String, String)> {
 
 fn assert_same(what: &str, then: &BTreeMap<String, Value>, now: &BTreeMap<String, Value>) {
     let mut comparison = Comparison::of_the_same(&[]);
+    // Unset, it still means `failed` for every module that the released version accepts.
+    let mut now = now.clone();
+    now.entry("matches.record".into()).or_insert("failed".into());
     for (key, then) in then {
         comparison.compare(&format!("{what}: {key}"), then, now.get(key).unwrap_or(&Value::Null));
     }

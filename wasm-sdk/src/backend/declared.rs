@@ -114,7 +114,7 @@ impl Backend {
         self.handler("gate", "join", f, |data| replacement("data", data))
     }
 
-    fn handler<I: DeserializeOwned, O, E: Into<Error>>(
+    pub(super) fn handler<I: DeserializeOwned, O, E: Into<Error>>(
         mut self,
         kind: &'static str,
         name: &str,

@@ -178,8 +178,9 @@ impl Cluster {
         self.run(call("function", name, "read", None, Value::Object(fields.collect())))
     }
 
-    /// Asks the gate `signIn`, `name`, `chat`, `ticket` or `join` about a player. `data` has the fields of the gate's input. The answer is
-    /// `null`, or `{"text": ..}`, `{"properties": ..}` or `{"data": ..}` with a replacement.
+    /// Asks the gate `signIn`, `name`, `chat`, `ticket`, `join`, `watch` or `replay` about a player. `data` has the fields of the gate's
+    /// input. The answer is `null`, or `{"text": ..}`, `{"properties": ..}` or `{"data": ..}` with a replacement. That of the last two is
+    /// `true` or `{"seats": ..}`.
     pub fn gate(&self, player: &str, name: &str, data: Value) -> Result<Value, CallError> {
         self.run(call("gate", name, "gate", Some(player), data))
     }

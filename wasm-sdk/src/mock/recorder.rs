@@ -3,9 +3,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use rookery_rules::recording::{Note, dropped};
+
 use super::budget::{self, Meter, fail};
 use super::outputs::{Output, Request};
 use super::tables::Tables;
+use super::watching::Notes;
 use crate::context::{Imports, Level, Place, SCAN_AFTER};
 use crate::inputs::Misfits;
 use crate::manifest::{Codec, Manifest};
@@ -90,6 +93,8 @@ pub(crate) struct Recorder {
     pub(super) is_over: bool,
     pub(super) log: Vec<(Level, String)>,
     misfits: Misfits,
+    pub(super) watchers: u32,
+    pub(super) notes: Notes,
     pub(super) meter: Meter,
     /// The synced state, if the match has one.
     pub(super) tables: Option<Tables>,
@@ -134,6 +139,8 @@ impl Recorder {
             is_over: false,
             log: Vec::new(),
             misfits: Misfits::default(),
+            watchers: 0,
+            notes: Notes::default(),
             meter: Meter::default(),
             tables: None,
             seen_at_ms: None,
@@ -472,6 +479,10 @@ impl Imports for Recorder {
         self.match_id.clone()
     }
 
+    fn watchers(&self) -> u32 {
+        self.watchers
+    }
+
     fn tell(&mut self, request: u32, target: &str, data: &[u8]) {
         let tell = Request::Tell {
             request,
@@ -607,6 +618,14 @@ impl Imports for Recorder {
     }
 
     fn ask(&mut self, request: u32, json: &str) {
+        if let Some(note) = Note::read(json) {
+            if self.take(json.len(), None)
+                && let Err(why) = note.and_then(|note| self.notes.take(note))
+            {
+                self.log.push((Level::Warn, dropped(&why)));
+            }
+            return;
+        }
         assert!(
             self.has_cluster,
             "the match uses the backend: start it by `Host::builder().on(&cluster)`, with `mock::Cluster::new(backend())`"

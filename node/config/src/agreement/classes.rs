@@ -129,6 +129,8 @@ pub(super) const CLASSES: &[(&str, Class)] = &[
     ("matches.recording_size", MustAgree),
     ("matches.recordings_total", MustAgree),
     ("matches.recordings_for", MustAgree),
+    ("matches.recordings_for_max", MustAgree),
+    ("matches.spectators_max", MayDiffer),
     ("matches.threads", MayDiffer),
     ("modules.keys", MustAgree),
     ("modules.<name>.create", MustAgree),

@@ -1,6 +1,7 @@
 //! Gathers all that there is of a match's recording, on any node: the pieces in the store, those that nodes have yet to write, and the
 //! match's last moments. A match that is not recorded whole has only these.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,15 +9,21 @@ use rookery_boxed::boxed;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::PeerRequest;
 use rookery_runtime::matches::recording::Recording;
-use rookery_store::{MatchRow, MatchStatus, RecordedMatch, StoredPiece};
+use rookery_store::{MatchRow, MatchStatus, RecordedMatch, RecordingBound, StoredPiece};
 
 use super::recorder::WRITTEN_WITHIN;
 use super::whole::{Piece, WholeRecording};
-use super::{last_moments, lost, unless_erased, unreadable};
+use super::{last_moments, lost, unless_erased, unreadable, wanted};
 use crate::matches::Matches;
 use crate::modules::unavailable;
 
 const ASK_WITHIN: Duration = WRITTEN_WITHIN.saturating_add(Duration::from_millis(500));
+
+/// For how long after a match's start its first piece is expected, and how soon a viewer should ask for it again.
+const FIRST_PIECE_WITHIN_MS: u64 = 30_000;
+const FIRST_PIECE_RETRY_MS: u64 = 300;
+
+const ABSENT: &str = "it was not recorded, or is deleted (matches.recordings_for, matches.recordings_total)";
 
 /// What was read of the store. The next reading goes on from it.
 #[derive(Debug, Clone, Default)]
@@ -29,6 +36,13 @@ pub struct Stored {
 }
 
 impl Stored {
+    /// Returns the last event that each former owner of the match has written, in order.
+    pub fn hand_overs(&self) -> Vec<u64> {
+        let mut lasts: BTreeMap<u64, u64> = self.pieces.iter().map(|piece| (piece.epoch, piece.last)).collect();
+        lasts.pop_last();
+        lasts.into_values().collect()
+    }
+
     fn whole(&self) -> WholeRecording {
         WholeRecording::of(self.pieces.iter().cloned())
     }
@@ -47,7 +61,7 @@ pub async fn read(matches: &Matches, row: &MatchRow, mut stored: Stored) -> Resu
         false => None,
     };
     read_store(matches, row, &mut stored).await?;
-    let is_wanted = matches.context.config().records(&row.module, row.id);
+    let is_wanted = wanted::guess(matches)(&row.module, row.id);
     let with = |stored: &Stored, recent: Option<&Result<Arc<Piece>, Refusal>>| {
         WholeRecording::of(stored.pieces.iter().chain(recent.into_iter().flatten()).cloned())
     };
@@ -78,6 +92,61 @@ pub async fn read(matches: &Matches, row: &MatchRow, mut stored: Stored) -> Resu
         Some(Err(refusal)) if whole.chapters().is_empty() => Err(explained(refusal, row, &stored, is_wanted)),
         _ => Ok((whole, stored)),
     }
+}
+
+/// Returns what the store has of a match's whole recording, which has a chapter. It is for players: no node is asked, and no refusal has
+/// the match's id.
+///
+/// # Errors
+/// `match.not_found` if there is no recording. `unavailable`, with `retry_ms` if the first piece is yet to come.
+#[boxed]
+pub async fn read_stored(
+    matches: &Matches,
+    row: &MatchRow,
+    mut stored: Stored,
+) -> Result<(WholeRecording, Stored), Refusal> {
+    // The store shows no recording of a match with an erased player.
+    read_store(matches, row, &mut stored).await?;
+    let (whole, context) = (stored.whole(), &matches.context);
+    if !whole.chapters().is_empty() {
+        return Ok((whole, stored));
+    }
+    let is_erased = context.store().is_recording_erased(row.id).await;
+    let is_young = |started_ms| context.unix_ms().saturating_sub(started_ms) < FIRST_PIECE_WITHIN_MS;
+    let why = if is_erased.map_err(|error| unavailable(&error))? {
+        "it is erased with one of the match's players".into()
+    } else if let Some(recorded) = stored.recorded {
+        recorded
+            .stopped
+            .map_or_else(|| "its start cannot be read".into(), too_large)
+    } else if let Some(why) = why_unrecorded(matches, row).await {
+        why
+    } else if row.status.is_live() && row.started_at_ms.is_none_or(is_young) {
+        let refusal = Refusal::new(ErrorCode::Unavailable, "the match's recording has only just begun");
+        return Err(refusal.with("retry_ms", FIRST_PIECE_RETRY_MS));
+    } else {
+        ABSENT.into()
+    };
+    Err(Refusal::new(
+        ErrorCode::MatchNotFound,
+        format!("the match has no recording: {why}"),
+    ))
+}
+
+/// None if the match ought to be recorded, or its version cannot be looked up.
+async fn why_unrecorded(matches: &Matches, row: &MatchRow) -> Option<String> {
+    let (config, module) = (matches.context.config(), &row.module);
+    if let Some(is_selected) = config.records(module, row.id) {
+        return (!is_selected).then(|| format!("modules.{module}.record or matches.record leaves it out"));
+    }
+    let reference = format!("{module}@{}", row.digest);
+    let version = matches.modules.resolve_newest(&reference).await.ok()?;
+    let is_recorded = wanted::is_recorded(config, &version.manifest, row.id);
+    (!is_recorded).then(|| "its version of the module has no gate `replay`".into())
+}
+
+fn too_large(bound: RecordingBound) -> String {
+    format!("not even its start fitted into {}", bound.key())
 }
 
 async fn recent(matches: &Matches, row: &MatchRow) -> Result<Arc<Piece>, Refusal> {
@@ -117,10 +186,8 @@ fn explained(refusal: Refusal, row: &MatchRow, stored: &Stored, is_wanted: bool)
         return refusal;
     }
     let why = match stored.recorded.and_then(|recorded| recorded.stopped) {
-        Some(bound) => format!("not even its start fitted into {}", bound.key()),
-        None if is_wanted => {
-            "it was not recorded, or is deleted (matches.recordings_for, matches.recordings_total)".into()
-        }
+        Some(bound) => too_large(bound),
+        None if is_wanted => ABSENT.into(),
         None => format!(
             "only failed matches keep one, and those that modules.{}.record selects",
             row.module

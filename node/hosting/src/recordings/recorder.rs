@@ -35,9 +35,10 @@ const DELETE_PAUSE: Duration = Duration::from_millis(5);
 pub struct Recorder {
     context: Arc<NodeContext>,
     executor: Executor,
-    is_on: bool,
     backlog: Mutex<Backlog<Arc<TapePiece>>>,
     added: Notify,
+    /// Ends the rest of the task that cuts tapes.
+    begun: Notify,
     /// How many pieces have left the backlog.
     done: watch::Sender<u64>,
 }
@@ -48,15 +49,13 @@ impl Recorder {
         let recorder = Arc::new(Self {
             context: Arc::clone(context),
             executor: executor.clone(),
-            is_on: context.config().records_any(),
             backlog: Mutex::new(Backlog::new()),
             added: Notify::new(),
+            begun: Notify::new(),
             done: watch::Sender::new(0),
         });
-        if recorder.is_on {
-            context.spawn(Arc::clone(&recorder).keep_cutting());
-            context.spawn(Arc::clone(&recorder).keep_writing());
-        }
+        context.spawn(Arc::clone(&recorder).keep_cutting());
+        context.spawn(Arc::clone(&recorder).keep_writing());
         context.spawn(Arc::clone(&recorder).keep_sweeping());
         recorder
     }
@@ -88,21 +87,18 @@ impl Recorder {
                 tracing::warn!(target = %match_id, "the recording of a match gets a gap: too much waits for the store");
             }
             self.added.notify_one();
+            self.begun.notify_one();
         }
     }
 
     /// A match has left this node.
     pub fn forget(&self, match_id: MatchId) {
-        if self.is_on {
-            self.backlog.lock().forget(match_id);
-        }
+        self.backlog.lock().forget(match_id);
     }
 
     /// Writes what this node has of a match's recording. Gives up after a short time; the pieces are written later then.
     pub async fn write_of(&self, match_id: MatchId) {
-        if self.is_on {
-            self.write_now(&[match_id], |other| other == match_id).await;
-        }
+        self.write_now(&[match_id], |other| other == match_id).await;
     }
 
     /// Writes all recordings, before the node stops.
@@ -136,6 +132,9 @@ impl Recorder {
             // One slow match must not hold up the orders of the others.
             let _ = tokio::time::timeout(CUT_EVERY, self.cut(&matches)).await;
             self.context.metrics().matches_recorded.set(matches.len() as i64);
+            if matches.is_empty() {
+                self.begun.notified().await;
+            }
         }
     }
 
@@ -200,7 +199,7 @@ impl Recorder {
         }
     }
 
-    /// Where nothing is recorded, this ends with the last recording of an earlier configuration.
+    /// Any node may begin to record at any time. Until then this costs the whole cluster one read of an empty index a minute.
     async fn keep_sweeping(self: Arc<Self>) {
         let rules = &self.context.config().matches;
         let kept_for = rules.recordings_for.min(rules.records_for);
@@ -209,27 +208,24 @@ impl Recorder {
             if !turns::is_youngest(&self.context) {
                 continue;
             }
-            match self.sweep(kept_for).await {
-                Ok(false) if !self.is_on => return,
-                Ok(_) => {}
-                Err(error) => tracing::debug!(
+            if let Err(error) = self.sweep(kept_for).await {
+                tracing::debug!(
                     error = &error as &dyn std::error::Error,
                     "old recordings were not swept"
-                ),
+                );
             }
         }
     }
 
-    /// Returns whether there were any recordings.
-    async fn sweep(&self, kept_for: Duration) -> Result<bool, StoreError> {
+    async fn sweep(&self, kept_for: Duration) -> Result<(), StoreError> {
         let store = self.context.store();
         if !store.has_recordings().await? {
-            return Ok(false);
+            return Ok(());
         }
         while store.expire_recordings(kept_for.as_millis() as u64).await? {
             self.delete_void().await?;
         }
-        self.delete_void().await.map(|()| true)
+        self.delete_void().await
     }
 
     async fn delete_void(&self) -> Result<(), StoreError> {

@@ -178,6 +178,7 @@ pub const TABLES: &[Table] = &[
     table("images", None, &[Step::Record(in_list!("delete from images where match_id"))]),
     table("recordings", None, &[Step::Record(in_list!("delete from recordings where match_id"))]),
     table("recorded_matches", None, &[Step::Record(VOID)]),
+    table("recording_marks", None, &[Step::Record(in_list!("delete from recording_marks where match_id"))]),
     // The pieces of void recordings are deleted after the last step.
     table("recording_pieces", None, &[]),
     table("match_logs", None, &[

@@ -9,6 +9,7 @@ use rookery_boxed::boxed;
 use rookery_protocol::{Digest, MatchId};
 use serde::{Deserialize, Serialize};
 
+use super::keeping::KEPT;
 use super::removal::{add_to_total, evict};
 use super::{RecordedMatch, RecordingBound, recorded_match};
 use crate::personal::marks::in_list;
@@ -58,12 +59,14 @@ const READ: Sql = in_list!(
 /// Each row `[match, epoch, pieces, bytes, stopped]`. An erasure may have made the recording void since it was read.
 const WRITE: Sql = Sql {
     sqlite: "insert into recorded_matches (match_id, epoch, pieces, bytes, stopped, written_at)
-             select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, (select now_ms from clock)
+             select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4,
+                 (select now_ms from clock) + coalesce((select kept_for + $2 from matches where id = r.value ->> 0), 0)
              from json_each($1) as r where true
              on conflict (match_id) do update set pieces = excluded.pieces, bytes = excluded.bytes, stopped = excluded.stopped,
                  written_at = case when recorded_matches.written_at = 0 then 0 else excluded.written_at end",
     postgres: "insert into recorded_matches (match_id, epoch, pieces, bytes, stopped, written_at)
-               select r.v ->> 0, (r.v ->> 1)::bigint, (r.v ->> 2)::bigint, (r.v ->> 3)::bigint, r.v ->> 4, (select now_ms from clock)
+               select r.v ->> 0, (r.v ->> 1)::bigint, (r.v ->> 2)::bigint, (r.v ->> 3)::bigint, r.v ->> 4,
+                   (select now_ms from clock) + coalesce((select kept_for + $2 from matches where id = r.v ->> 0), 0)
                from jsonb_array_elements($1::jsonb) as r (v)
                on conflict (match_id) do update set pieces = excluded.pieces, bytes = excluded.bytes, stopped = excluded.stopped,
                    written_at = case when recorded_matches.written_at = 0 then 0 else excluded.written_at end",
@@ -85,7 +88,7 @@ const INSERT: Sql = Sql::both(
 
 #[boxed]
 impl Store {
-    /// Adds pieces in this order. Recordings of ended matches make room if that is needed, the oldest first.
+    /// Adds pieces in this order. Recordings of ended matches make room if that is needed, the oldest first and kept ones last.
     #[near]
     pub async fn append_recordings(
         &self,
@@ -158,7 +161,7 @@ async fn append(
         )
     });
     let rows = Arg::list(rows);
-    transaction.change(&WRITE, vec![rows]).await?;
+    transaction.change(&WRITE, vec![rows, KEPT.into()]).await?;
     add_to_total(transaction, total as i64 - before as i64).await?;
     appended.closed = ids;
     appended

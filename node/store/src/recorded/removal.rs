@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 use rookery_boxed::boxed;
 use rookery_protocol::MatchId;
 
+use super::keeping::{KEPT, RELEASE_ROWS};
+use super::marks;
 use crate::personal::marks::in_list;
 use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::{Store, StoreError};
@@ -32,7 +34,7 @@ const OLDEST: Sql = Sql::both(
 );
 
 const EXPIRED: Sql = Sql::both(
-    "select match_id from recorded_matches r where written_at > 0 and written_at < (select now_ms from clock) - $1
+    "select match_id from recorded_matches r where written_at > $3 and written_at < (select now_ms from clock) + $3 - $1
          and (stopped is not null or (select 1 from matches m where m.id = r.match_id and m.ended_at is null) is null)
      order by written_at limit $2",
 );
@@ -48,11 +50,14 @@ const DELETE: Sql = Sql::both("delete from recorded_matches where match_id = $1"
 
 #[boxed]
 impl Store {
-    /// Makes some recordings void that have ended or stopped longer ago than this. Returns whether there were any.
+    /// Makes some recordings void that have ended or stopped longer ago than this, or than they are kept. Returns whether there were any.
     #[near]
     pub async fn expire_recordings(&self, kept_for_ms: u64) -> Result<bool, StoreError> {
         self.write_by_age("sweep", async |transaction| {
-            let rows = transaction.rows(&EXPIRED, args![kept_for_ms, MATCHES_AT_ONCE]).await?;
+            let mut rows = transaction
+                .rows(&EXPIRED, args![kept_for_ms, MATCHES_AT_ONCE, 0_u64])
+                .await?;
+            rows.extend(transaction.rows(&EXPIRED, args![0_u64, MATCHES_AT_ONCE, KEPT]).await?);
             let ids: Vec<String> = rows.iter().map(id_of).collect::<Result<_, _>>()?;
             Ok(!ids.is_empty() && transaction.change(&VOID, vec![Arg::list(ids)]).await? > 0)
         })
@@ -76,6 +81,8 @@ impl Store {
                     transaction.change(&SHORTEN, args![id, left]).await?;
                     break;
                 }
+                transaction.change(&RELEASE_ROWS, vec![Arg::list([&id])]).await?;
+                transaction.change(&marks::DELETE, args![id.as_str()]).await?;
                 transaction.change(&DELETE, args![id]).await?;
                 (allowed, freed) = (allowed - pieces, freed + row.unsigned("bytes")?);
             }

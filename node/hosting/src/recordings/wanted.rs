@@ -1,0 +1,24 @@
+//! Which matches are recorded whole: those that the operator selects, or else those whose version has the gate `replay`.
+
+use rookery_config::Config;
+use rookery_protocol::MatchId;
+use rookery_runtime::wasm::Manifest;
+
+use crate::matches::Matches;
+
+const GATE: &str = "replay";
+
+/// Whether a match is recorded while it runs this version.
+pub(crate) fn is_recorded(config: &Config, manifest: &Manifest, match_id: MatchId) -> bool {
+    let selected = config.records(&manifest.name, match_id);
+    selected.unwrap_or_else(|| manifest.has_gate(GATE))
+}
+
+/// Tells which matches are likely to be recorded, by the versions that this node has compiled. It needs no store.
+pub fn guess(matches: &Matches) -> impl Fn(&str, MatchId) -> bool {
+    let gated = matches.modules.compiled_with_gate(GATE);
+    move |module: &str, match_id| {
+        let selected = matches.context.config().records(module, match_id);
+        selected.unwrap_or_else(|| gated.iter().any(|name| name == module))
+    }
+}
