@@ -143,6 +143,7 @@ fn check(envelope: &Envelope, frame: &Bytes) {
         Request::Presence(_) | Request::Storage(_) | Request::World(_) => true,
         Request::Counter(_) | Request::Leaderboard(_) | Request::Relation(_) => true,
         Request::MatchAbort { .. } | Request::Notification(_) | Request::Player(_) | Request::Region(_) => true,
+        Request::Watch(_) | Request::Replay(_) => true,
     };
     assert!(all, "a payload is no piece of its frame: {envelope:?}");
 }

@@ -26,6 +26,7 @@ mod storage;
 mod text;
 mod tree;
 mod value;
+mod watch;
 mod world;
 
 pub use channel::{ChannelMessage, ChannelRequest, ChatLine};
@@ -51,4 +52,5 @@ pub use request::{Envelope, Request};
 pub use session::{DatagramOffer, GoneMatch, Resume, ResumedMatch, SessionOpen};
 pub use storage::{StorageMessage, StorageRequest, StoredValue};
 pub use tree::{Tree, TreeError};
+pub use watch::{Mark, ReplayMessage, ReplayRequest, WatchMessage, WatchRequest};
 pub use world::{WorldMessage, WorldRequest, WorldState, ZoneState};

@@ -9,6 +9,7 @@
 //! counted. A field called `target` is a match's id, as on the wire.
 
 pub mod admission;
+pub mod audience;
 pub mod backfill;
 mod chat;
 pub mod insight;
@@ -135,6 +136,8 @@ pub enum UpBody {
     Confirm {
         last: u64,
     },
+    /// The gateway has watchers. Nodes of 0.3.0 do not know it.
+    Watch(audience::Subscription),
 }
 
 /// A player who is connected to a gateway asks for a seat.
@@ -375,6 +378,9 @@ pub enum Item {
     Step(Bytes),
     /// The whole synced state, whenever the gateway may have missed a step. It leads its frame.
     Snapshot(Bytes),
+    /// The only item of each frame in [`audience::STREAM`].
+    #[serde(rename = "w")]
+    Audience(audience::Installment),
 }
 
 /// How a match ended.

@@ -3,6 +3,8 @@
 //! [`wasm`](crate::wasm) and nothing of the server: the server's `hosting::owner` feeds events in and delivers what
 //! comes out.
 
+pub mod beats;
+pub mod broadcast;
 pub mod effect;
 pub mod event;
 pub mod history;

@@ -6,6 +6,7 @@
 
 mod grid;
 mod sight;
+mod watching;
 
 use serde_json::Value;
 
@@ -81,10 +82,10 @@ impl Viewer {
     /// The frame that brings the client to the replica's state. None if there is nothing new for it, or the state does not know its seat yet.
     pub fn frame<'a>(&mut self, replica: &Replica, sight: &'a mut Sight) -> Option<&'a [u8]> {
         let n = replica.input_of(self.seat).filter(|_| self.step != replica.step)?;
-        self.write(replica, sight, n)
+        self.write(Some(self.seat), replica, sight, n)
     }
 
-    fn write<'a>(&mut self, replica: &Replica, sight: &'a mut Sight, n: u64) -> Option<&'a [u8]> {
+    fn write<'a>(&mut self, seat: Option<Seat>, replica: &Replica, sight: &'a mut Sight, n: u64) -> Option<&'a [u8]> {
         let kind = self.next_kind(replica, n);
         if kind == Kind::View {
             *self = Viewer::new(self.seat, self.channel);
@@ -103,7 +104,7 @@ impl Viewer {
                 out.copy(&replica.last, replica.last_bits[index].clone());
                 has_news |= replica.tables[index].changed == replica.step;
             } else if schema.is_sent {
-                let eye = eye.get_or_insert_with(|| Eye::of(replica, self.seat));
+                let eye = eye.get_or_insert_with(|| seat.map_or_else(Eye::of_nobody, |seat| Eye::of(replica, seat)));
                 sight.look(replica, eye, index, &self.lists[index].rows);
                 has_news |= self.write_table(replica, index, kind, sight, &mut out);
             }
@@ -209,7 +210,9 @@ impl Replica {
     /// The state as a client of this seat would get it now, as JSON. Any number serves as the seat of a spectator.
     pub fn view(&self, seat: Seat) -> Value {
         let (mut sight, mut mirror) = (Sight::default(), Mirror::new(self.schema.clone()));
-        let frame = Viewer::new(seat, 0).write(self, &mut sight, 0).map(Frame::read);
+        let frame = Viewer::new(seat, 0)
+            .write(Some(seat), self, &mut sight, 0)
+            .map(Frame::read);
         match frame
             .and_then(Result::ok)
             .map(|frame| mirror.apply(Kind::View, frame.body))

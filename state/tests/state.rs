@@ -8,5 +8,6 @@ mod state {
     pub(crate) mod patches;
     pub(crate) mod schemas;
     pub(crate) mod simulation;
+    mod watching;
     pub(crate) mod world;
 }

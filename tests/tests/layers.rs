@@ -15,7 +15,7 @@ use layers::graph::Graph;
 use toml::Table;
 
 /// The crates below `node/`, from the ground up. Cargo refuses a circle; this order also refuses a first step towards one.
-const LAYERS: [&str; 21] = [
+const LAYERS: [&str; 22] = [
     "boxed",
     "config",
     "base",
@@ -28,6 +28,7 @@ const LAYERS: [&str; 21] = [
     "gateway",
     "session",
     "backend",
+    "watching",
     "services",
     "certificates",
     "releases",
@@ -40,7 +41,7 @@ const LAYERS: [&str; 21] = [
 ];
 
 /// The layers whose public async functions are `#[boxed]`. The executor and the gateway are on the path of a message.
-const BOXED: [&str; 12] = [
+const BOXED: [&str; 13] = [
     "database",
     "store",
     "cluster",
@@ -48,6 +49,7 @@ const BOXED: [&str; 12] = [
     "auth",
     "session",
     "backend",
+    "watching",
     "services",
     "certificates",
     "releases",

@@ -1,5 +1,5 @@
 //! Gates: functions that the node asks before a sign-in, a name, a line of chat or a ticket. The module of `backend.gates` has the first
-//! three, and a queue's module the last. `join` has the gate before a seat.
+//! three, and a queue's module the last. `join` has the gate before a seat. `watch` and `replay` are those of a match's module.
 //!
 //! Invariant: a gate that is declared and cannot answer refuses. So does a module that cannot be found.
 
@@ -11,6 +11,7 @@ use bytes::Bytes;
 use rookery_auth::{Admitted, Applicant, Decided, Gates, Passed};
 use rookery_boxed::boxed;
 use rookery_hosting::declared::{Declared, Kind};
+use rookery_protocol::Seat;
 use rookery_protocol::client::{JsonText, QueueRequest};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_rules::requests::json_of;
@@ -22,6 +23,28 @@ use serde_json::json;
 
 use crate::functions::opening::Stopped;
 use crate::{Backend, Call, CallError, Caller, Player};
+
+/// The answer of the gates `watch` and `replay`.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Viewing {
+    pub seats: Option<Seats>,
+}
+
+/// The seats whose views a gate allows.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase", expecting = "`seats` must be \"all\" or a list of seats")]
+pub enum Seats {
+    All,
+    #[serde(untagged)]
+    Only(Vec<Seat>),
+}
+
+/// The refusal for a viewer of a module that has not opted in.
+pub fn lacks_gate(module: &str, gate: &str) -> Refusal {
+    let message = format!("nobody may {gate} matches of {module}: the module has no gate `{gate}`");
+    Refusal::new(ErrorCode::Forbidden, message)
+}
 
 #[boxed]
 impl Backend {
@@ -96,6 +119,25 @@ impl Backend {
     /// As [`Backend::gate_chat`].
     pub async fn gate_name(self: &Arc<Self>, player: Option<Player>, of: &str, name: &str) -> Result<(), Refusal> {
         self.ask("name", player, json!({ "name": name, "of": of })).await
+    }
+
+    /// Asks the gate `watch` or `replay`, and returns the object that it has answered with, if any. A module without it shows nothing.
+    ///
+    /// # Errors
+    /// As [`Backend::gate_chat`].
+    pub async fn gate_viewer(
+        self: &Arc<Self>,
+        session: &Session,
+        module: &str,
+        gate: &str,
+        data: JsonText,
+    ) -> Result<Option<Viewing>, Refusal> {
+        let call = self.call_of_gate(module, gate, Some(Player::of(session)), data).await?;
+        verdict_of(
+            module,
+            gate,
+            self.call(call.ok_or_else(|| lacks_gate(module, gate))?).await,
+        )
     }
 
     async fn ask(self: &Arc<Self>, gate: &str, player: Option<Player>, data: impl Serialize) -> Result<(), Refusal> {

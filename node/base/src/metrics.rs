@@ -175,6 +175,18 @@ metrics! {
         "rookery_sign_ins_expired_total",
         "Connections closed because their player had to show a valid token again (auth.reauthenticate_after).",
     );
+    pub watchers: IntGauge = gauge("rookery_watchers", "Watchers without a seat on this node, once for each match that they watch.");
+    pub watch_clips: IntCounter = counter("rookery_watch_clips_total", "Clips of running matches that were sent to watchers.");
+    pub watch_bytes: IntCounter = counter("rookery_watch_bytes_total", "Bytes of the clips that were sent to watchers.");
+    pub watch_skips: IntCounter = counter(
+        "rookery_watch_skips_total",
+        "Times that a watcher read too slowly, and skipped clips.",
+    );
+    pub replay_seconds: Histogram = histogram(
+        "rookery_replay_seconds",
+        "How long viewers waited until a part of a replay was computed.",
+        WAIT_SECONDS,
+    );
     pub bans: IntCounter = counter("rookery_bans_total", "Bans that operators imposed through this node.");
     pub mutes: IntCounter = counter("rookery_mutes_total", "Mutes that operators imposed through this node.");
     pub players_erased: IntCounter = counter(

@@ -11,12 +11,13 @@
 //! `saving` and `resume` (saved states and images), `copy` (what a backup gets, and makes a room of), `repeats` (which effects the store
 //! may forget), `signals` (an operator's, and the last call), `retries` (timers whose call failed), `watch` (the time after an upgrade),
 //! `admission` (who gets a new seat), `starting` (joins that wait for `start`), `coming_back` (players who were here before),
-//! `parking` (a stop of the node).
+//! `parking` (a stop of the node), `audience` (watchers without a seat).
 
 #![deny(clippy::disallowed_methods)]
 
 mod admission;
 mod apply;
+mod audience;
 mod backfill;
 mod blame;
 mod coming_back;
@@ -146,6 +147,7 @@ pub struct Room {
     /// Why the players cannot count on the commits that go with the end.
     last_commits: Option<rookery_protocol::client::LastCommits>,
     streams: Vec<Stream>,
+    audience: Option<Box<audience::Audience>>,
     follow_ups: VecDeque<Event>,
     /// Events that came from outside before the match was released.
     before_release: Vec<Event>,
@@ -233,6 +235,7 @@ impl Room {
             end_held_until_ms: None,
             last_commits: None,
             streams: Vec::new(),
+            audience: None,
             follow_ups: VecDeque::new(),
             before_release: Vec::new(),
             grace_ms,
@@ -268,6 +271,7 @@ impl Room {
             has_copy_before_0_4: false,
         };
         room.follow_pace();
+        room.follow_audience();
         room
     }
 
@@ -560,6 +564,7 @@ impl Room {
                 }
             }
         }
+        self.flush_audience(|gateway, frame| _ = send(gateway, frame));
         if self.phase == Phase::Running {
             self.streams.retain(|stream| !stream.is_idle());
         }

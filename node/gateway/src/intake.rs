@@ -238,6 +238,8 @@ impl<H: SessionHost> Intake<H> {
             | Request::Relation(_)
             | Request::Notification(_)
             | Request::Player(_)
+            | Request::Watch(_)
+            | Request::Replay(_)
             | Request::Region(_)) => session.request(id, request),
         }
         Turn::Idle
@@ -336,5 +338,6 @@ fn class_of(request: &Request) -> Class {
         Request::Presence(_) | Request::Storage(_) | Request::World(_) => Class::Control,
         Request::Function(_) | Request::Counter(_) | Request::Leaderboard(_) => Class::Control,
         Request::Player(_) | Request::Relation(_) | Request::Notification(_) | Request::Region(_) => Class::Control,
+        Request::Watch(_) | Request::Replay(_) => Class::Control,
     }
 }

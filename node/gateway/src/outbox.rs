@@ -260,20 +260,40 @@ impl Outbox {
     /// Queues the newest value of a match's key, and removes an older value that is still in the queue.
     pub fn push_latest(&self, match_id: MatchId, key: Arc<str>, frame: Bytes) {
         let mut state = self.lock();
+        state.remove_older(match_id, &key);
+        self.push_keyed(state, (match_id, key), frame, wake);
+    }
+
+    /// Queues a clip of a watched or replayed match, and writes it in the calling thread, so that players' sockets do not wait behind an
+    /// audience. It is reliable, but may hold a full view, and so has the limits of published values.
+    pub fn write_clip(&self, frame: Bytes) {
+        let no_key = (MatchId::from_u128(0), Arc::default());
+        self.push_keyed(self.lock(), no_key, frame, |state| self.write_in_place_of_task(state));
+    }
+
+    /// The number and the bytes of the clips and published values in the queue.
+    pub fn waiting_views(&self) -> (usize, usize) {
+        let state = self.lock();
+        (state.keyed_frames, state.keyed_bytes)
+    }
+
+    fn push_keyed(
+        &self,
+        mut state: MutexGuard<'_, State>,
+        key: (MatchId, Arc<str>),
+        frame: Bytes,
+        then: impl FnOnce(MutexGuard<'_, State>),
+    ) {
         if state.is_closed() {
             return;
         }
-        state.remove_older(match_id, &key);
         if state.keyed_frames >= self.limits.keyed_frames || state.keyed_bytes + frame.len() > self.limits.keyed_bytes {
             return self.overflow(state);
         }
         state.keyed_frames += 1;
         state.keyed_bytes += frame.len();
-        state.queue.push_back(Waiting {
-            frame,
-            key: Some((match_id, key)),
-        });
-        wake(state);
+        state.queue.push_back(Waiting { frame, key: Some(key) });
+        then(state);
     }
 
     /// Queues a frame of synced state, which is reliable, but has the limit of published values. Returns [`Outbox::is_backed_up`].

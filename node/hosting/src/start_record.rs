@@ -24,7 +24,7 @@ fn locked_limits(row: &MatchRow) -> Option<(Limits, Box<str>)> {
 }
 
 /// The hash of a match's password.
-pub(crate) fn password_of(row: &MatchRow) -> Option<Box<str>> {
+pub fn password_of(row: &MatchRow) -> Option<Box<str>> {
     locked_limits(row).map(|(_, hash)| hash)
 }
 

@@ -307,6 +307,12 @@ impl Node {
         let operator = Arc::new(operator.with_players(Arc::clone(&players)));
         operator.spawn_upkeep();
         let routes = rookery_admin::ops::router(Arc::clone(&operator), Arc::clone(&metrics), ops_token(&config));
+        let page = match &config.node.page_dir {
+            Some(dir) => rookery_admin::pages::folder::routes_with(dir, Fallback::of(&config)),
+            None if config.node.demo_page => Default::default(),
+            None => rookery_admin::pages::deployed::routes(&context, &releases),
+        };
+        let routes = rookery_admin::pages::frame::around(routes, page.clone(), &config);
         node.supervise(
             &fault,
             "the operators' listener",
@@ -347,11 +353,7 @@ impl Node {
         if config.node.demo_page || config.node.playground {
             routes = routes.merge(rookery_admin::pages::console::link("/dev/console", addresses.ops));
         }
-        if let Some(dir) = &config.node.page_dir {
-            routes = routes.merge(rookery_admin::pages::folder::routes_with(dir, Fallback::of(&config)));
-        } else if !config.node.demo_page {
-            routes = routes.merge(rookery_admin::pages::deployed::routes(&context, &releases));
-        }
+        routes = routes.merge(page);
         node.supervise(
             &fault,
             "the client listener",

@@ -47,6 +47,7 @@ use rookery_services::storage::PlayerStorage;
 use rookery_services::worlds::Worlds;
 use rookery_session::hub::{Hub, HubParts};
 use rookery_session::registry::Sessions;
+use rookery_watching::Watching;
 use tokio_util::task::TaskTracker;
 
 use super::peer_handler::{PeerHandler, Receivers};
@@ -221,6 +222,7 @@ pub(super) fn build(
         matchmaker,
         content,
         storage: PlayerStorage::new(context, matches.modules()),
+        watching: Watching::new(context, &peers, &matches, &backend),
         backend: Arc::clone(&backend),
     });
     let effects = Arc::new(Effects {

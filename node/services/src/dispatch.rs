@@ -12,11 +12,13 @@ use rookery_cluster::context::NodeContext;
 use rookery_config::Service;
 use rookery_gossip::Channel;
 use rookery_protocol::client::{JoinRole, PlayerRequest, RelationRequest, Request, ServerMessage};
+use rookery_protocol::peer::Down;
 use rookery_protocol::peer::admission::GateVerdict;
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 use rookery_session::Session;
 use rookery_session::listener::{GateQuestion, Listener};
 use rookery_session::services::{GateAnswer, SessionServices};
+use rookery_watching::Watching;
 
 use super::chat::Chat;
 use super::content::Content;
@@ -41,6 +43,7 @@ pub struct Services {
     pub content: Arc<Content>,
     pub storage: Arc<PlayerStorage>,
     pub backend: Arc<Backend>,
+    pub watching: Arc<Watching>,
 }
 
 impl Services {
@@ -98,6 +101,7 @@ impl SessionServices for Services {
         self.chat.session_closed(session);
         self.presence.session_closed(session);
         self.social.session_closed(session);
+        self.watching.session_closed(session);
     }
 
     fn gate_join(&self, session: Arc<Session>, question: GateQuestion) -> GateAnswer {
@@ -124,6 +128,10 @@ impl SessionServices for Services {
     fn match_left(&self, session: &Session, match_id: MatchId) {
         self.chat.match_left(session, match_id);
         self.presence.left(session, match_id);
+    }
+
+    fn down(&self, from: &NodeLife, message: Down) {
+        self.watching.down(from, message);
     }
 
     fn node_gone(&self, node: &NodeLife) {
@@ -202,7 +210,14 @@ impl SessionServices for Services {
                 let service = Arc::clone(&self.social);
                 session.run_in_background(id, |_, session| service.notification_request(session, request));
             }
-
+            Request::Watch(request) => {
+                let service = Arc::clone(&self.watching);
+                session.run_in_background(id, |_, session| service.watch(session, id, request));
+            }
+            Request::Replay(request) => {
+                let service = Arc::clone(&self.watching);
+                session.run_in_background(id, |_, session| service.replay(session, id, request));
+            }
             Request::Region(_) => session.send(id, &self.matchmaker.regions()),
             Request::SessionOpen(_)
             | Request::SessionPing { .. }
@@ -234,6 +249,8 @@ fn service_of(request: &Request) -> Option<Service> {
         | Request::Relation(_)
         | Request::Notification(_)
         | Request::Region(_)
+        | Request::Watch(_)
+        | Request::Replay(_)
         | Request::SessionOpen(_)
         | Request::SessionPing { .. }
         | Request::SessionClose

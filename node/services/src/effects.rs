@@ -278,6 +278,10 @@ impl Effects {
                     Err(Fault::Store(error)) => return Err(error),
                 },
             )),
+            Job::Note(note) => match note.perform(&self.context, &self.logs, run.epoch).await? {
+                Ok(()) => Ok(Vec::new()),
+                Err(fenced) => return Ok(Err(fenced)),
+            },
             Job::Reject(rejection) => Ok(backend_answer(Err(rejection.clone()))),
             Job::Refuse(error) => Err(*error),
             Job::Write(_) | Job::Read(_) => unreachable!("an attempt has effects of one way"),

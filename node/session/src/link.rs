@@ -39,6 +39,7 @@ use self::confirmation::Confirmation;
 use self::input_queue::Pace;
 pub use self::inputs::ClientInput;
 use self::refusals::outcome_unknown;
+pub use self::refusals::over;
 use self::requests::{Detaching, Pending};
 pub use self::requests::{JoinOptions, SeatRequest};
 use self::seats::LocalSeat;

@@ -181,6 +181,8 @@ impl SessionHandle for Session {
             | Request::Relation(_)
             | Request::Notification(_)
             | Request::Player(_)
+            | Request::Watch(_)
+            | Request::Replay(_)
             | Request::Region(_) => self.hub.services().request(self, id, request),
         }
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use rookery_protocol::client::Request;
 use rookery_protocol::error::Refusal;
+use rookery_protocol::peer::Down;
 use rookery_protocol::peer::admission::GateVerdict;
 use rookery_protocol::{MatchId, NodeLife};
 
@@ -36,6 +37,8 @@ pub trait SessionServices: Send + Sync + 'static {
     fn match_left(&self, session: &Session, match_id: MatchId);
     /// Handles a request of one of the services.
     fn request(&self, session: &Arc<Session>, id: Option<i64>, request: Request);
+    /// Handles a message of an owner that may concern an audience.
+    fn down(&self, _from: &NodeLife, _message: Down) {}
     /// A node has died. `node` names the life that is over; the node may have restarted.
     fn node_gone(&self, node: &NodeLife);
 }

@@ -16,6 +16,7 @@ use crate::error::{ErrorCode, Refusal};
 
 mod backend;
 mod services;
+mod watch;
 
 /// The longest password of a room.
 const PASSWORD_BYTES_MAX: usize = 256;
@@ -166,6 +167,9 @@ fields! {
     Password = "password",
     Joinable = "joinable",
     Request = "request",
+    Seat = "seat",
+    From = "from",
+    Until = "until",
 }
 
 /// The known fields of a frame, not parsed yet.

@@ -16,12 +16,14 @@ use super::payload::{Encoding, PayloadCodec, PayloadOut};
 use super::player::PlayerMessage;
 use super::region::RegionMessage;
 use super::session::{GoneMatch, ResumedMatch};
+use super::watch::{ReplayMessage, WatchMessage};
 use super::world::WorldMessage;
 use crate::error::Refusal;
 use crate::{MatchId, Seat};
 
 mod backend;
 mod services;
+mod watch;
 
 impl ServerMessage {
     /// Returns the frame with this message. `id` is the number of the request that it answers; a push has none.
@@ -173,6 +175,8 @@ impl ServerMessage {
             Self::Notification(said) => backend::notification(said, encoding, kind, id),
             Self::Player(said) => backend::player(said, encoding, kind, id),
             Self::Region(said) => backend::region(said, encoding, kind, id),
+            Self::Watch(said) => watch::watch(said, encoding, kind, id),
+            Self::Replay(said) => watch::replay(said, encoding, kind, id),
             Self::MatchEnded {
                 target,
                 result,
@@ -241,6 +245,12 @@ impl ServerMessage {
             Self::Player(PlayerMessage::Found { .. }) => "player.found",
             Self::Player(PlayerMessage::Places { .. }) => "player.places",
             Self::Region(RegionMessage::Listed { .. }) => "region.listed",
+            Self::Watch(WatchMessage::Linked { .. }) => "watch.linked",
+            Self::Watch(WatchMessage::Joined { .. }) => "watch.joined",
+            Self::Watch(WatchMessage::Clip { .. }) => "watch.clip",
+            Self::Watch(WatchMessage::Left { .. }) => "watch.left",
+            Self::Replay(ReplayMessage::Opened { .. }) => "replay.opened",
+            Self::Replay(ReplayMessage::Clip { .. }) => "replay.clip",
         }
     }
 }

@@ -16,6 +16,7 @@ use super::region::RegionMessage;
 use super::relation::RelationMessage;
 use super::session::{DatagramOffer, GoneMatch, ResumedMatch};
 use super::storage::StorageMessage;
+use super::watch::{ReplayMessage, WatchMessage};
 use super::world::WorldMessage;
 use crate::error::Refusal;
 use crate::{MatchId, PlayerId, Seat, SessionId};
@@ -259,4 +260,6 @@ pub enum ServerMessage {
     Relation(RelationMessage),
     Notification(NotificationMessage),
     Region(RegionMessage),
+    Watch(WatchMessage),
+    Replay(ReplayMessage),
 }

@@ -16,6 +16,7 @@ use super::region::RegionRequest;
 use super::relation::RelationRequest;
 use super::session::SessionOpen;
 use super::storage::StorageRequest;
+use super::watch::{ReplayRequest, WatchRequest};
 use super::world::WorldRequest;
 
 /// A frame's request and the number its answer will carry.
@@ -168,6 +169,8 @@ pub enum Request {
     Relation(RelationRequest),
     Notification(NotificationRequest),
     Region(RegionRequest),
+    Watch(WatchRequest),
+    Replay(ReplayRequest),
 }
 
 impl Request {
@@ -198,6 +201,8 @@ impl Request {
             Self::Relation(_) => "relation",
             Self::Notification(_) => "notification",
             Self::Region(_) => "region",
+            Self::Watch(_) => "watch",
+            Self::Replay(_) => "replay",
         }
     }
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use rookery_protocol::client::{
     ChannelMessage, ChatLine, Encoding, MatchJoined, MatchedPlayer, PartyState, PayloadCodec, PayloadOut, PlayerInfo,
     PlayerPresence, PresenceMessage, QueueMessage, ResumedMatch, Role, ServerMessage, StorageMessage, TicketState,
-    WorldMessage, WorldState, ZoneState, decode,
+    WatchMessage, WorldMessage, WorldState, ZoneState, decode,
 };
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::{MatchId, PartyId, PlayerId, SessionId, TicketId};
@@ -201,8 +201,26 @@ fn family_lines(family: &str) -> (&'static str, Vec<Line>) {
             "Ana measures her round trip to each region before she queues:",
             backend::regions(),
         ),
+        "watch" => (
+            "Ana has got a link, and watches that match from seat 2. Clips follow:",
+            watching(),
+        ),
         family => panic!("no conversation of {family}"),
     }
+}
+
+fn watching() -> Vec<Line> {
+    let link = MatchId::from_parts(NOW | 1 << 47, 0x5f3a_91c4_07be_d268_4e1d);
+    let joined = WatchMessage::Joined {
+        link,
+        seat: 2,
+        seats: Some(vec![1, 2]),
+        delay_ms: 3_000,
+    };
+    vec![
+        Line::Client(format!(r#"{{"type":"watch.join","id":1,"match":"{link}","seat":2}}"#)),
+        Line::Node(Some(1), ServerMessage::Watch(joined)),
+    ]
 }
 
 fn sessions() -> Vec<Line> {

@@ -202,7 +202,7 @@ fn wire_type(declarations: &Declarations, rust_type: &str) -> WireType {
         "u32" | "u64" | "i64" | "Seat" => WireType::Integer,
         "f64" => WireType::Number,
         "bool" => WireType::Boolean,
-        "Payload" | "PayloadOut" | "JsonText" => WireType::Payload,
+        "Payload" | "PayloadOut" | "JsonText" | "Bytes" => WireType::Payload,
         "ErrorCode" => WireType::ErrorCode,
         "MatchId" | "PlayerId" | "SessionId" | "TicketId" | "PartyId" => WireType::Id,
         "serde_json::Map<String,serde_json::Value>" => WireType::Object,

@@ -21,7 +21,7 @@ pub(crate) struct Reference {
 }
 
 /// The parts of the page: what their `type`s have before the dot, and their headings.
-pub(crate) const FAMILIES: [(&[&str], &str); 14] = [
+pub(crate) const FAMILIES: [(&[&str], &str); 15] = [
     (&["session"], "Sessions"),
     (&["match"], "Matches"),
     (&["queue"], "Queues"),
@@ -36,10 +36,11 @@ pub(crate) const FAMILIES: [(&[&str], &str); 14] = [
     (&["relation", "friend", "block", "group"], "Relations"),
     (&["notification"], "Notifications"),
     (&["region"], "Regions"),
+    (&["watch", "replay"], "Audiences and replays"),
 ];
 
 /// Answers that are pushed as well.
-const PUSHED_TOO: [&str; 3] = ["queue.state", "party.state", "channel.left"];
+const PUSHED_TOO: [&str; 4] = ["queue.state", "party.state", "channel.left", "watch.left"];
 
 impl Reference {
     pub(crate) fn read() -> Self {

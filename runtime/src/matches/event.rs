@@ -231,6 +231,10 @@ pub enum Topic {
     MatchEnding {
         reason: String,
     },
+    /// The number of watchers without a seat. Nodes of 0.3.0 cannot read it.
+    Audience {
+        watchers: u32,
+    },
 }
 
 /// Why a match was ended from outside.

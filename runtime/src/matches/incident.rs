@@ -89,6 +89,7 @@ fn call_and_input(event: &Event) -> (&'static str, String) {
             Topic::SeatAway { seat } => ("signal", format!("seat.away {seat}")),
             Topic::SeatBack { seat } => ("signal", format!("seat.back {seat}")),
             Topic::Operator { data } => ("signal", format!("operator {}", excerpt(data.as_bytes()))),
+            Topic::Audience { watchers } => ("signal", format!("audience {watchers}")),
             Topic::MatchResumed { reason } => ("signal", format!("match.resumed {reason}")),
             Topic::MatchEnding { reason } => ("signal", format!("match.ending {reason}")),
             Topic::ContentChanged { collection, key } => ("signal", format!("content.changed {collection} {key}")),

@@ -378,6 +378,10 @@ impl HostPart {
         self.seats.playing() + reserved < self.start.max_players as usize
     }
 
+    pub fn spectator_count(&self) -> usize {
+        self.seats.spectators()
+    }
+
     /// Whether a player without an invitation could join.
     pub fn has_free_seat(&self) -> bool {
         self.joinable && self.has_room(self.reservations.len())

@@ -12,12 +12,18 @@ use rookery_protocol::Digest;
 use super::event::Record;
 use super::journal::Journal;
 use super::part::HostPart;
-use crate::wasm::Image;
+use crate::wasm::{Image, Module};
 
 /// How long the events of a chapter take, and so a jump to any of them. A large base is kept less often: once in 4 s for 500 kB.
 const CHAPTER_TIME_MIN: Duration = Duration::from_millis(500);
 const CHAPTER_TIME_MAX: Duration = Duration::from_secs(5);
 const CHAPTER_US_PER_BASE_BYTE: u64 = 8;
+
+/// Where players seek in the recording, a base counts as this many times smaller: up to 2 MB, chapters have the shortest time.
+const SOUGHT_DISCOUNT: u64 = 32;
+
+/// The match time of a chapter before the discount applies. Otherwise the bases of a heavy match would soon fill its recording.
+const SOUGHT_AFTER_MS: u64 = 10_000;
 
 /// The records after which a chapter ends however quick they are, unless its base is larger.
 const CHAPTER_BYTES: usize = 1 << 20;
@@ -60,6 +66,7 @@ pub(super) struct Tape {
     closed: Vec<TapePiece>,
     open: TapePiece,
     chapter_time: Duration,
+    chapter_began_ms: u64,
     /// The chapter's records that were handed out.
     chapter_bytes: usize,
     has_ended: bool,
@@ -70,6 +77,7 @@ impl Tape {
     pub(super) fn of(first: TapePiece) -> Self {
         Self {
             closed: Vec::new(),
+            chapter_began_ms: first.base.as_ref().map_or(0, |base| base.now_ms()),
             open: first,
             chapter_time: Duration::ZERO,
             chapter_bytes: 0,
@@ -82,15 +90,24 @@ impl Tape {
     }
 
     /// The history has a new base, after events that took so long. Returns whether a chapter should begin with it.
-    pub(super) fn wants_base(&mut self, image: Option<&Image>, part: &HostPart, took: Duration) -> bool {
+    pub(super) fn wants_base(
+        &mut self,
+        image: Option<&Image>,
+        part: &HostPart,
+        took: Duration,
+        module: &Module,
+    ) -> bool {
         self.chapter_time += took;
         let base_bytes = image.map_or(0, Image::bytes) + part_bytes(part);
-        let long_enough = Duration::from_micros(base_bytes as u64 * CHAPTER_US_PER_BASE_BYTE);
+        let is_sought = module.has_replay_gate() && part.now_ms() >= self.chapter_began_ms + SOUGHT_AFTER_MS;
+        let discount = if is_sought { SOUGHT_DISCOUNT } else { 1 };
+        let long_enough = Duration::from_micros(base_bytes as u64 * CHAPTER_US_PER_BASE_BYTE / discount);
         self.chapter_time >= long_enough.clamp(CHAPTER_TIME_MIN, CHAPTER_TIME_MAX)
             || self.chapter_bytes + self.open.journal.len() >= CHAPTER_BYTES.max(base_bytes)
     }
 
     pub(super) fn begin_chapter(&mut self, first: TapePiece) {
+        self.chapter_began_ms = first.base.as_ref().map_or(0, |base| base.now_ms());
         let closed = std::mem::replace(&mut self.open, first);
         self.closed.extend((!closed.is_empty()).then_some(closed));
         (self.chapter_time, self.chapter_bytes) = (Duration::ZERO, 0);

@@ -55,6 +55,9 @@ pub const SEATS_MAX: u32 = 100_000;
 /// The longest grace period: an abandoned seat is kept for a day at most.
 pub const GRACE_MS_MAX: u32 = 24 * 60 * 60 * 1_000;
 
+const WATCH_DELAY_KEY: &str = "watch-delay-ms";
+const WATCH_DELAY_MS_MAX: u32 = 15 * 60 * 1_000;
+
 const NAME_LEN_MAX: usize = 64;
 const VERSION_LEN_MAX: usize = 64;
 
@@ -123,13 +126,13 @@ impl Manifest {
         declared.is_none_or(|declared| declared["match"] != false)
     }
 
-    /// Whether its backend declares the gate `join`.
-    pub(super) fn declares_join_gate(&self) -> bool {
+    /// Whether its backend declares this gate.
+    pub fn has_gate(&self, name: &str) -> bool {
         let declared = self
             .backend()
             .and_then(|json| serde_json::from_str::<serde_json::Value>(json).ok());
         let gates = declared.as_ref().and_then(|declared| declared["gates"].as_array());
-        gates.is_some_and(|gates| gates.iter().any(|gate| gate == "join"))
+        gates.is_some_and(|gates| gates.iter().any(|gate| gate == name))
     }
 
     /// The CPU time that the author asks for, for each call.
@@ -145,6 +148,11 @@ impl Manifest {
     /// How long the author wants a match to stay while it is empty.
     pub fn empty_ms(&self) -> Option<u32> {
         self.millis("empty-ms")
+    }
+
+    /// How far watchers and replays stay behind the running match.
+    pub fn watch_delay_ms(&self) -> u64 {
+        self.millis(WATCH_DELAY_KEY).map_or(0, u64::from)
     }
 
     /// Whether players whose grace period has run out still belong to their match.
@@ -237,6 +245,11 @@ impl Manifest {
         require(
             self.grace_ms <= GRACE_MS_MAX,
             format!("grace-ms {} must be 0 to {GRACE_MS_MAX} (a day)", self.grace_ms),
+        );
+        let delay = self.value(WATCH_DELAY_KEY).unwrap_or("0");
+        require(
+            delay.parse().is_ok_and(|ms: u32| ms <= WATCH_DELAY_MS_MAX),
+            format!("{WATCH_DELAY_KEY} {delay:?} must be 0 to {WATCH_DELAY_MS_MAX} (15 minutes)"),
         );
         faults.extend(StepRule::of_manifest(&self.extra, self.tick_hz).err());
         faults

@@ -50,6 +50,8 @@ struct Inner {
     inputs: Option<InputSchema>,
     has_backend: bool,
     has_join_gate: bool,
+    has_watch_gate: bool,
+    has_replay_gate: bool,
     capture: Result<Arc<Capture>, NotCapturable>,
     /// Of an interpreter that says where its frames are.
     chain: Option<Chain>,
@@ -160,7 +162,9 @@ impl Module {
             inner: Arc::new(Inner {
                 template,
                 digest,
-                has_join_gate: has_backend && manifest.declares_join_gate(),
+                has_join_gate: has_backend && manifest.has_gate("join"),
+                has_watch_gate: has_backend && manifest.has_gate("watch"),
+                has_replay_gate: has_backend && manifest.has_gate("replay"),
                 inputs: manifest.inputs(),
                 manifest,
                 initial_memory_bytes,
@@ -194,6 +198,16 @@ impl Module {
     /// Whether a client must pass the gate `join` before it gets a new seat.
     pub fn has_join_gate(&self) -> bool {
         self.inner.has_join_gate
+    }
+
+    /// Whether its matches may have an audience.
+    pub fn has_watch_gate(&self) -> bool {
+        self.inner.has_watch_gate
+    }
+
+    /// Whether players may replay its matches.
+    pub fn has_replay_gate(&self) -> bool {
+        self.inner.has_replay_gate
     }
 
     pub fn digest(&self) -> Digest {

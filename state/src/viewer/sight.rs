@@ -59,9 +59,10 @@ struct Mark {
 }
 
 /// A seat's position, reach and rights, by the table of viewers.
+#[derive(Default)]
 pub(super) struct Eye {
     /// The seat itself, or the one that it follows.
-    seat: Key,
+    seat: Option<Key>,
     position: Option<(f64, f64)>,
     radius: Option<f64>,
     sees_all: bool,
@@ -70,6 +71,11 @@ pub(super) struct Eye {
 }
 
 impl Eye {
+    /// An eye that owns nothing. No number would do as its seat, since a game may use any for rows without an owner.
+    pub(super) fn of_nobody() -> Eye {
+        Eye::default()
+    }
+
     pub(super) fn of(replica: &Replica, seat: Seat) -> Eye {
         let (own, follows) = Self::read(replica, seat as i32);
         match follows {
@@ -87,7 +93,7 @@ impl Eye {
             replica.schema.tables()[table].fields[field].number(replica.tables[table].words(slot))
         });
         let eye = Eye {
-            seat,
+            seat: Some(seat),
             position: x.zip(y),
             radius: radius.map(|radius| radius.max(0.0)),
             sees_all: all.is_some_and(|all| all != 0.0),
@@ -137,7 +143,7 @@ impl Sight {
             }
             (Rule::Owner(source), _) => {
                 own.index_labels(replica, index, *source);
-                own.add_labelled(&eye.seat);
+                eye.seat.iter().for_each(|seat| own.add_labelled(seat));
             }
             (Rule::Group(source), _) => {
                 own.index_labels(replica, index, *source);
@@ -271,7 +277,8 @@ impl TableSight {
             Some(slots) => self.grid.update(&schemas[index], near, table, slots),
             None => self.grid.build(&schemas[index], near, table),
         }
-        let eye_row = (near.eye).and_then(|(of, x, y)| Some((of, (x, y), replica.tables[of].find(0, &eye.seat)?)));
+        let eye_row =
+            (near.eye).and_then(|(of, x, y)| Some((of, (x, y), replica.tables[of].find(0, eye.seat.as_ref()?)?)));
         let own_row = eye_row.filter(|(of, ..)| *of == index).map(|(.., slot)| slot);
         found.resize(found.len().max(table.rows.len() + 1), (0.0, 0));
         let (found, mut len) = (&mut found[..], usize::from(own_row.is_some()));

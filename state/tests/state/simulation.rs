@@ -212,7 +212,7 @@ pub(crate) fn encoded_and_decoded(replica: &Replica) -> Replica {
     Replica::deserialize(BytesDeserializer::<Error>::new(&bytes)).unwrap()
 }
 
-fn seeds() -> std::ops::Range<u64> {
+pub(crate) fn seeds() -> std::ops::Range<u64> {
     0..std::env::var("ROOKERY_SEEDS").map_or(30, |seeds| seeds.parse().unwrap())
 }
 

@@ -34,6 +34,7 @@ const PATHS: &[(&str, &str)] = &[
     ("rookery_session", "rookery::players::session"),
     ("rookery_store", "rookery::base::store"),
     ("rookery_tools", "rookery::tools"),
+    ("rookery_watching", "rookery::watching"),
 ];
 
 /// Returns the public path of a target. Targets outside of the server's crates stay as they are.

@@ -12,7 +12,7 @@ use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::machine::{Failure, LogLevel};
 use rookery_runtime::matches::recording::MatchCapture;
 use rookery_runtime::matches::tape::TapePiece;
-use rookery_runtime::wasm::Image;
+use rookery_runtime::wasm::{Image, Manifest};
 use rookery_store::Save;
 
 use crate::primary::PrimaryIo;
@@ -77,8 +77,8 @@ pub trait Callbacks: Send + Sync + 'static {
     fn match_gone(&self, match_id: MatchId);
     /// The match failed for good: its recording is kept for the author of the module.
     fn keep_recording(&self, match_id: MatchId, taken: MatchCapture);
-    /// Whether a match that comes to this node is recorded whole.
-    fn is_recorded(&self, _module: &str, _match_id: MatchId) -> bool {
+    /// Whether a match that comes to this node, or to this version, is recorded whole.
+    fn is_recorded(&self, _manifest: &Manifest, _match_id: MatchId) -> bool {
         false
     }
     /// The next pieces of a whole recording. More come on [`Executor::order_tape`](super::Executor::order_tape), with each snapshot
@@ -102,6 +102,7 @@ pub struct EffectOf {
     pub epoch: u64,
     pub module: Arc<str>,
     pub is_private: bool,
+    pub is_recorded: bool,
     pub id: EffectId,
     pub effect: Effect,
 }

@@ -82,6 +82,7 @@ impl Room {
             step.into_iter().for_each(|step| stream.collect_step(step));
             after.iter().for_each(|output| missed::collect(stream, part, output));
         }
+        self.broadcast_event();
         if let Some(FreedSeat { seat, last_n, .. }) = left {
             let seq = self.game.part().last_seq();
             self.streams

@@ -25,6 +25,7 @@ pub struct RoomConfig {
     pub empty_after_ms: Option<u64>,
     /// The most that a manifest may ask for in place of that.
     pub empty_max_ms: u64,
+    pub spectators_max: u32,
     /// The hash of the match's password.
     pub password: Option<Box<str>>,
     pub private: bool,
@@ -65,6 +66,7 @@ impl RoomConfig {
             backups: BackupRule::NotWanted,
             empty_after_ms: None,
             empty_max_ms: 0,
+            spectators_max: u32::MAX,
             password: None,
             private: false,
             version: "1.0.0".into(),

@@ -13,12 +13,12 @@ use std::sync::Arc;
 use rookery_protocol::client::Role;
 use rookery_protocol::peer::Over;
 use rookery_protocol::peer::replication::{Changes, FORMAT_PACKED, RoomState, Snapshot};
-use rookery_protocol::{Digest, NodeLife};
+use rookery_protocol::{Digest, MatchId, NodeLife};
 use rookery_runtime::matches::history::History;
 use rookery_runtime::matches::journal::{JournalError, Records};
 use rookery_runtime::matches::machine::{Applied, Diverged, Divergence, Failure, Match};
-use rookery_runtime::matches::part::{DecodeError, HostPart, StartRecord};
-use rookery_runtime::wasm::{Image, ImageError, Module};
+use rookery_runtime::matches::part::{DecodeError, HostPart};
+use rookery_runtime::wasm::{Image, ImageError, Manifest, Module};
 
 use super::failed_inputs::FailedInputs;
 use super::gateways::STREAMS_MAX;
@@ -141,7 +141,7 @@ impl Rebuilt {
         since: impl IntoIterator<Item = &'a Changes>,
         modules: &BTreeMap<Digest, Module>,
     ) -> Result<Self, RebuildError> {
-        Self::recording(snapshot, since, modules, &|_| false)
+        Self::recording(snapshot, since, modules, &|_, _| false)
     }
 
     /// Like [`Rebuilt::new`]. A match that `is_recorded` gets what is replayed onto its tape: its owner may have died before it wrote that.
@@ -152,7 +152,7 @@ impl Rebuilt {
         snapshot: &'a Snapshot,
         since: impl IntoIterator<Item = &'a Changes>,
         modules: &BTreeMap<Digest, Module>,
-        is_recorded: &dyn Fn(&StartRecord) -> bool,
+        is_recorded: &dyn Fn(&Manifest, MatchId) -> bool,
     ) -> Result<Self, RebuildError> {
         let room = snapshot.since.room.clone().ok_or(RebuildError::Module)?;
         let module_of = |room: &RoomState| modules.get(&room.digest).ok_or(RebuildError::Module);
@@ -167,7 +167,7 @@ impl Rebuilt {
             streams: Vec::new(),
             failed_inputs: FailedInputs::default(),
         };
-        if is_recorded(rebuilt.part().start()) {
+        if is_recorded(rebuilt.game.module().manifest(), rebuilt.part().start().match_id) {
             rebuilt.game.begin_tape();
         }
         let mut applied = Applied::default();

@@ -33,7 +33,7 @@ const ASKS_AGAIN_WITHIN_MS: u64 = 15_000;
 impl Room {
     /// Handles one message of a gateway.
     pub fn up(&mut self, now_ms: u64, from: &NodeLife, up: Up, out: &mut Vec<RoomEffect>) {
-        if let Phase::Over { .. } = self.phase {
+        if matches!(self.phase, Phase::Over { .. }) && !matches!(up.body, UpBody::Watch(_)) {
             let following = match &up.body {
                 UpBody::Join(request) if request.is_following => Some(request.clone()),
                 _ => None,
@@ -69,6 +69,7 @@ impl Room {
                 }
             }
             UpBody::Here { seats, players } => self.reclaim_seats(now_ms, from, up.stream, &seats, &players, out),
+            UpBody::Watch(asked) => self.subscribe(now_ms, from, asked),
             UpBody::Resume { last } => self.resume(now_ms, from, up.stream, last, out),
             UpBody::Confirm { last } => {
                 if let Some(stream) = self.stream_mut(from, up.stream) {
@@ -175,6 +176,13 @@ impl Room {
                 self,
                 Refusal::new(ErrorCode::MatchClosed, "the match takes no more players"),
             ),
+            Admission::Free { .. }
+                if role == Role::Spectator
+                    && self.game.part().spectator_count() >= self.config.spectators_max as usize =>
+            {
+                let message = "no seat is free (matches.spectators_max): with the gate `watch`, an audience needs none";
+                refuse(self, Refusal::new(ErrorCode::MatchFull, message));
+            }
             Admission::Free { seat, .. } => {
                 let ctx = match self
                     .pass_lock(&request)

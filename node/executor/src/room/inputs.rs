@@ -409,6 +409,7 @@ pub(super) fn input_of(body: &UpBody) -> Option<Input> {
         | UpBody::Detach { .. }
         | UpBody::Here { .. }
         | UpBody::Resume { .. }
+        | UpBody::Watch(_)
         | UpBody::Confirm { .. } => return None,
     };
     Some(Input {

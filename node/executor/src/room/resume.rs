@@ -128,6 +128,7 @@ impl Room {
         }
         self.blame = Blame::default();
         self.follow_pace();
+        self.follow_audience();
         Ok(())
     }
 

@@ -68,7 +68,7 @@ impl Room {
                 let (empty, mail) = (empty.filter(|_| !part.is_finishing()), self.mail_due_ms());
                 [play, grace, empty, save, reserved, self.reclaim_by_ms, mail]
                     .into_iter()
-                    .chain([self.watched_until_ms()])
+                    .chain([self.watched_until_ms(), self.audience_due_ms()])
                     .flatten()
                     .min()
             }
@@ -127,6 +127,7 @@ impl Room {
         {
             self.end(now_ms, EndReason::Empty, out);
         }
+        self.wake_audience(now_ms, out);
         self.play_due(now_ms, &has_time, out);
         let event_no = self.game.part().event_no();
         if self.phase == Phase::Running

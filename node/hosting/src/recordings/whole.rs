@@ -6,31 +6,38 @@
 #![deny(clippy::disallowed_methods)]
 
 mod appearance;
+mod cast;
 mod file;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rookery_protocol::Digest;
+use rookery_protocol::client::PlayerInfo;
 use rookery_runtime::matches::event::Outcome;
 use rookery_runtime::matches::journal::{Journal, Recorded, Records};
 use rookery_runtime::matches::part::{HostPart, StartRecord};
 use rookery_runtime::matches::recording::{Recording, UnplayableError};
 
 pub use self::appearance::Appearance;
+use self::cast::Cast;
 pub use self::file::{FileError, RecordingFile};
 
 /// Records that were written together, with a base if they begin a chapter.
 #[derive(Debug)]
 pub struct Piece {
     sections: Recording,
-    epoch: u64,
+    pub(super) epoch: u64,
     /// That of its base.
     start: Option<Box<StartRecord>>,
     records: Records,
     after: u64,
-    last: u64,
+    pub(super) last: u64,
     failed: Vec<u64>,
     appearances: Vec<Appearance>,
+    cast: Cast,
+    /// The match times of its first and its last event.
+    times: (u64, u64),
 }
 
 impl Piece {
@@ -42,14 +49,21 @@ impl Piece {
         let base = (!sections.base.is_empty()).then(|| HostPart::decode(&sections.base));
         let base = base.transpose().map_err(UnplayableError::Part)?;
         let records = Records::read(sections.journal.clone()).map_err(UnplayableError::Journal)?;
-        let (after, _) = records.after();
+        let (after, mut last_ms) = records.after();
+        let (mut cast, mut first_ms) = (Cast::default(), None);
+        base.iter().for_each(|base| cast.note_part(base));
         let (mut last, mut failed) = (after, Vec::new());
         let mut appearances: Vec<_> = base.iter().flat_map(Appearance::in_base).collect();
         for recorded in records.clone().flatten() {
             appearances.extend(Appearance::in_record(&recorded));
-            last = recorded.no;
+            cast.note(&recorded);
+            (last, last_ms) = (recorded.no, recorded.at_ms);
+            first_ms.get_or_insert(last_ms);
             failed.extend(matches!(recorded.outcome, Outcome::Trapped(_)).then_some(last));
         }
+        HostPart::decode(&sections.last)
+            .iter()
+            .for_each(|end| cast.note_part(end));
         Ok(Arc::new(Self {
             sections,
             epoch,
@@ -59,6 +73,8 @@ impl Piece {
             last,
             failed,
             appearances,
+            cast,
+            times: (first_ms.unwrap_or(last_ms), last_ms),
         }))
     }
 
@@ -84,6 +100,16 @@ impl Chapter {
 
     pub fn last(&self) -> u64 {
         self.last
+    }
+
+    /// The epoch under which the match came to the owner that wrote it.
+    pub fn epoch(&self) -> u64 {
+        self.pieces[0].epoch
+    }
+
+    /// The match time of its first event.
+    pub fn first_ms(&self) -> u64 {
+        self.pieces[0].times.0
     }
 
     pub fn start(&self) -> &StartRecord {
@@ -191,6 +217,39 @@ impl WholeRecording {
     pub fn span(&self) -> (u64, u64) {
         let first = self.chapters.first().map_or(0, Chapter::after) + 1;
         (first, self.chapters.last().map_or(0, Chapter::last))
+    }
+
+    /// The match times of the first and the last event.
+    pub fn times(&self) -> (u64, u64) {
+        let first = self.chapters.first().map_or(0, Chapter::first_ms);
+        let last = self.chapters.last().and_then(|chapter| chapter.pieces.last());
+        (first, last.map_or(0, |piece| piece.times.1).max(first))
+    }
+
+    /// The index of the chapter that shows this match time.
+    pub fn chapter_at(&self, at_ms: u64) -> usize {
+        let begun = self.chapters.partition_point(|chapter| chapter.first_ms() <= at_ms);
+        begun.saturating_sub(1)
+    }
+
+    /// All who have played, and the bots, in the order of their seats.
+    pub fn cast(&self) -> Vec<PlayerInfo> {
+        self.cast_until(u64::MAX)
+    }
+
+    /// The part of the cast that has appeared up to this match time.
+    pub fn cast_until(&self, until_ms: u64) -> Vec<PlayerInfo> {
+        let members = self.chapters.iter().flat_map(|chapter| {
+            let all = chapter.pieces.iter().flat_map(|piece| &piece.cast.members);
+            all.filter(move |(event, at_ms, _)| *event <= chapter.last && *at_ms <= until_ms)
+        });
+        let by_seat: BTreeMap<_, _> = members.map(|(.., member)| (member.seat, member)).collect();
+        by_seat.into_values().cloned().collect()
+    }
+
+    /// The host's part after the last event, if the recording [has it](Self::has_end).
+    pub fn last_part(&self) -> Option<HostPart> {
+        HostPart::decode(&self.chapters.last()?.end()?.sections.last).ok()
     }
 
     /// The index of the chapter that has this event.

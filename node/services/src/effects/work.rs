@@ -5,6 +5,7 @@ use rookery_backend::requests;
 use rookery_config::Service;
 use rookery_executor::executor::EffectOf;
 use rookery_hosting::commits;
+use rookery_hosting::recordings::notes::RecordingNote;
 use rookery_protocol::{MatchId, PlayerId};
 use rookery_runtime::matches::effect::Effect;
 use rookery_store::{Change, Committed, Expect, Line, Rejection, ValueChange, ValueKey, is_storable};
@@ -35,6 +36,7 @@ pub(super) enum Job {
         collection: String,
         key: String,
     },
+    Note(RecordingNote),
     /// A read of the backend.
     Ask {
         module: String,
@@ -49,15 +51,22 @@ pub(super) enum Job {
 impl Effects {
     /// Checks an effect, and says how it is performed.
     pub(super) fn item(&self, wanted: EffectOf) -> Item<Work> {
-        let (request, bytes) = (wanted.effect.request(), wanted.effect.bytes());
-        let job = self.job((wanted.match_id, wanted.is_private), &wanted.module, wanted.effect);
+        let bytes = wanted.effect.bytes();
+        let (request, job) = match RecordingNote::of(&wanted) {
+            Some(note) => (None, Ok(Job::Note(note))),
+            None => (
+                wanted.effect.request(),
+                self.job((wanted.match_id, wanted.is_private), &wanted.module, wanted.effect),
+            ),
+        };
         let job = job.unwrap_or_else(Job::Refuse);
-        let way = match job {
+        let way = match &job {
             Job::Write(Change::Commit(_)) => Way::Commit,
             Job::Write(Change::Value(_) | Change::Line(_)) => Way::Write,
             Job::Read(_) => Way::Read,
             Job::Scan { .. } | Job::Claim(_) | Job::Release(_) | Job::Ask { .. } => Way::Single,
-            Job::Content { .. } | Job::Reject(_) | Job::Refuse(_) => Way::Local,
+            Job::Note(note) if note.needs_store() => Way::Single,
+            Job::Content { .. } | Job::Note(_) | Job::Reject(_) | Job::Refuse(_) => Way::Local,
         };
         Item {
             id: wanted.id,

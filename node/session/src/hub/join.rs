@@ -96,7 +96,7 @@ impl Hub {
     }
 
     /// Reads the match of this name. If no live match has the name, the text may be a room code as a person typed it.
-    async fn row_named(&self, name: &str) -> Result<Option<MatchRow>, StoreError> {
+    pub async fn row_named(&self, name: &str) -> Result<Option<MatchRow>, StoreError> {
         let store = self.context().store();
         let named = store.get_match(name).await?;
         match room_code::read(name).filter(|code| named.is_none() && code != name) {

@@ -12,7 +12,7 @@ use rookery_cluster::channels::UP;
 use rookery_cluster::member::node_id;
 use rookery_gossip::MemberState;
 use rookery_hosting::locate::Owner;
-use rookery_protocol::peer::{Down, DownFrame, Up, UpBody};
+use rookery_protocol::peer::{Down, DownFrame, Up, UpBody, audience};
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 use tokio::sync::mpsc;
 
@@ -84,6 +84,9 @@ impl Hub {
     /// Handles a message from an owner.
     pub fn down(self: &Arc<Self>, from: &NodeLife, message: Down) {
         match message {
+            Down::Frame(DownFrame { stream, .. }) | Down::NotHere { stream, .. } if stream == audience::STREAM => {
+                self.services().down(from, message);
+            }
             Down::Frame(frame) => self.frame(from, frame),
             Down::Here {
                 target: match_id,
@@ -96,6 +99,7 @@ impl Hub {
                     incarnation,
                 };
                 self.parts.mail.is_here(match_id, owner);
+                self.services().down(from, message);
                 if let Some(link) = self.link(match_id) {
                     link.lock()
                         .located(self.context().now_ms(), from.clone(), epoch, incarnation, &**self);

@@ -4,8 +4,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use rookery_auth::{Accounts, rate_limit_key};
+use rookery_boxed::boxed;
+use rookery_hosting::start_record::password_of;
 use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_store::MatchRow;
 
 use super::Hub;
 use crate::Session;
@@ -24,7 +27,18 @@ impl Session {
     }
 }
 
+#[boxed]
 impl Hub {
+    /// Checks the password of a client that wants to see a match without a seat, if the match has one.
+    ///
+    /// # Errors
+    /// As of a join: `match.refused`, `rate_limited`, `unavailable`.
+    pub async fn unlock(&self, session: &Session, row: &MatchRow, given: Option<String>) -> Result<(), Refusal> {
+        let Some(hash) = password_of(row) else { return Ok(()) };
+        let given = given.ok_or_else(|| password_refusal("needed", "the room needs a password"))?;
+        self.check_password(session, row.id, given, hash.into()).await
+    }
+
     /// Begins the check. Its result goes to the match's link.
     ///
     /// # Errors

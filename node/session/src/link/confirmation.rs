@@ -41,6 +41,7 @@ impl Confirmation {
             | Item::Applied { .. }
             | Item::Failed { .. }
             | Item::Resend { .. }
+            | Item::Audience(_)
             | Item::Step(_)
             | Item::Snapshot(_) => {}
             Item::Refused { .. }

@@ -224,6 +224,8 @@ impl<L: Listener> MatchLink<L> {
                 self.feed_last(now_ms);
                 self.end(&over, frame_last, EndSource::Stream(from));
             }
+            // It has a stream of its own.
+            Item::Audience(_) => {}
             Item::Step(step) => self.state_step(now_ms, &step, from, uplink),
             Item::Snapshot(snapshot) => self.state_snapshot(now_ms, &snapshot, uplink),
         }

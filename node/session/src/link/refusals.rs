@@ -40,7 +40,7 @@ pub(super) fn closed(ending: Option<&ServerMessage>) -> Refusal {
 }
 
 /// The refusal of a request for a match that ended with this status and outcome. If `start` has refused, its reason is the message.
-pub(crate) fn over(status: MatchStatus, outcome: &[u8]) -> Refusal {
+pub fn over(status: MatchStatus, outcome: &[u8]) -> Refusal {
     let refusal = match rookery_executor::room::refusal_in(outcome) {
         Some(reason) => Refusal::new(ErrorCode::MatchClosed, reason.clone()).with("reason", reason),
         None => Refusal::new(ErrorCode::MatchClosed, "the match is over"),

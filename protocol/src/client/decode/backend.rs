@@ -47,7 +47,10 @@ impl Fields<'_> {
                 name: self.text(Field::Name)?,
             }),
             "region.list" => Request::Region(RegionRequest::List),
-            _ => return Ok(self.relation_request(kind)?.map(Request::Relation)),
+            _ => match self.relation_request(kind)? {
+                Some(request) => Request::Relation(request),
+                None => return self.watch_request(kind, frame),
+            },
         }))
     }
 

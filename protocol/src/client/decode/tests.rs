@@ -6,8 +6,10 @@ use super::*;
 use crate::client::{
     ChannelRequest, FunctionRequest, PartyRequest, PresenceRequest, QueueRequest, StorageRequest, Tree, WorldRequest,
 };
+use crate::client::{ReplayRequest, WatchRequest};
 
 mod backend;
+mod watch;
 
 const PAYLOADS: [&str; 4] = ["data", "ctx", "params", "value"];
 
@@ -214,7 +216,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
         ),
     ]
     .into_iter()
-    .chain(service_requests()).chain(backend::requests())
+    .chain(service_requests()).chain(backend::requests()).chain(watch::requests())
     .collect()
 }
 
@@ -409,6 +411,10 @@ fn as_raw(mut envelope: Envelope) -> Envelope {
         Request::Storage(_) | Request::World(_) | Request::Counter(_) | Request::Leaderboard(_) => {}
         Request::MatchAbort { .. } => {}
         Request::Player(_) | Request::Relation(_) | Request::Notification(_) | Request::Region(_) => {}
+        Request::Watch(WatchRequest::Join { data, .. }) | Request::Replay(ReplayRequest::Open { data, .. }) => {
+            raw(data)
+        }
+        Request::Watch(_) | Request::Replay(_) => {}
     }
     envelope
 }

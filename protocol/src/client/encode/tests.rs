@@ -12,6 +12,7 @@ use crate::error::ErrorCode;
 use crate::{PartyId, PlayerId, SessionId, TicketId};
 
 mod backend;
+mod watch;
 
 const BOTH: [Encoding; 2] = [Encoding::Json, Encoding::MsgPack];
 
@@ -420,6 +421,7 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
     .into_iter()
     .chain(service_messages())
     .chain(backend::messages())
+    .chain(watch::messages())
     .collect()
 }
 
@@ -773,7 +775,7 @@ fn both_encodings_say_the_same() {
     for (name, id, message) in messages() {
         let [json, msgpack] = BOTH.map(|encoding| {
             let mut tree = Tree::read(encoding, &message.encode(id, encoding)).unwrap();
-            let codec = if name.contains("binary") || name == "match_data_key" {
+            let codec = if name.contains("binary") || name.ends_with("_clip") || name == "match_data_key" {
                 PayloadCodec::Binary
             } else {
                 PayloadCodec::Json
@@ -790,7 +792,7 @@ fn both_encodings_say_the_same() {
 #[test]
 fn every_kind_of_message_is_among_the_golden_ones() {
     let kinds: std::collections::BTreeSet<_> = messages().iter().map(|(_, _, message)| message.kind()).collect();
-    assert_eq!(kinds.len(), 58);
+    assert_eq!(kinds.len(), 64);
 }
 
 #[test]

@@ -271,6 +271,7 @@ impl Match {
             Topic::Operator { .. }
             | Topic::MatchResumed { .. }
             | Topic::ContentChanged { .. }
+            | Topic::Audience { .. }
             | Topic::InviteeAdded(_)
             | Topic::InviteeAbsent { .. } => {}
         }
@@ -350,6 +351,7 @@ fn signal_text(topic: &Topic) -> (&'static str, String) {
     match topic {
         Topic::SeatAway { seat } => ("seat.away", format!("{{\"seat\":{seat}}}")),
         Topic::SeatBack { seat } => ("seat.back", format!("{{\"seat\":{seat}}}")),
+        Topic::Audience { watchers } => ("audience", format!("{{\"watchers\":{watchers}}}")),
         Topic::Operator { data } => {
             let data = match serde_json::from_str::<&serde_json::value::RawValue>(data) {
                 Ok(json) => json.get().to_owned(),

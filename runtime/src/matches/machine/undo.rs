@@ -110,7 +110,7 @@ impl Match {
                 let took = history.event_time();
                 history.renew(image, self.instance.state().part.clone());
                 if let Some(tape) = &mut self.tape
-                    && tape.wants_base(history.image(), history.part(), took)
+                    && tape.wants_base(history.image(), history.part(), took, &self.module)
                 {
                     tape.begin_chapter(history.for_tape());
                 }

@@ -51,6 +51,7 @@ impl Worker {
         let (epoch, before) = (owned.room.epoch(), owned.room.game().module().digest());
         owned.frozen = Some(std::mem::take(&mut owned.deferred));
         owned.listing = None;
+        let is_recorded = self.callbacks.is_recorded(module.manifest(), owned.room.id());
         let upgraded = self.finish_and_step(slot, |room, now_ms, out| match how {
             Switch::Watched => room.upgrade(now_ms, module, out),
             Switch::Forced => room.upgrade(now_ms, module, out).map(|()| room.keep_version(now_ms)),
@@ -59,6 +60,10 @@ impl Worker {
         if let Some(Err(reason)) = upgraded {
             self.thaw(slot, epoch);
             return Err(stays(reason));
+        }
+        if is_recorded && let Some(owned) = &mut self.rooms[slot] {
+            owned.room.begin_tape();
+            owned.hand_out_tape(&*self.callbacks);
         }
         Ok((epoch, before))
     }

@@ -93,6 +93,7 @@ impl Writes {
                 epoch: room.epoch(),
                 module: room.module().into(),
                 is_private: room.is_private(),
+                is_recorded: room.game().has_tape(),
                 id,
                 effect,
             };

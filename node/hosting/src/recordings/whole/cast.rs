@@ -1,0 +1,48 @@
+//! The players and bots of a recording, whose views a replay may show.
+
+use rookery_protocol::Seat;
+use rookery_protocol::client::{LeaveReason, PlayerInfo, Role};
+use rookery_runtime::matches::event::{Event, Outcome};
+use rookery_runtime::matches::journal::Recorded;
+use rookery_runtime::matches::part::HostPart;
+
+/// Those of one piece. No record names the seat of a bot or of a transferred player, so they are known from the next base.
+#[derive(Debug, Default)]
+pub(super) struct Cast {
+    /// Each with an event and a time at which they had their seat.
+    pub(super) members: Vec<(u64, u64, PlayerInfo)>,
+    /// The seat of the last member, while only follow-ups have come since their join.
+    joining: Option<Seat>,
+}
+
+impl Cast {
+    pub(super) fn note_part(&mut self, part: &HostPart) {
+        let members = part.cast().into_iter().filter(|member| !part.is_kicked(member.seat));
+        (self.members).extend(members.map(|member| (part.event_no(), part.now_ms(), member)));
+    }
+
+    pub(super) fn note(&mut self, recorded: &Recorded) {
+        match &recorded.event {
+            Event::Join { seat, occupant, .. }
+                if recorded.outcome == Outcome::Applied && occupant.role == Role::Player =>
+            {
+                let member = PlayerInfo {
+                    seat: *seat,
+                    player: occupant.player.to_string(),
+                    name: occupant.name.clone(),
+                    role: occupant.role,
+                };
+                self.members.push((recorded.no, recorded.at_ms, member));
+                self.joining = Some(*seat);
+            }
+            // A player who is kicked within `join` has seen nothing of the match.
+            Event::Leave { seat, reason } => {
+                if self.joining.take_if(|joining| joining == seat).is_some() && *reason == LeaveReason::Kicked {
+                    self.members.pop();
+                }
+            }
+            Event::Addressed { .. } | Event::Answer { effect: None, .. } => {}
+            _ => self.joining = None,
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! What a match's module says of its viewers: the delay, and the answers of the gates `watch` and `replay`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use rookery_backend::Backend;
+use rookery_backend::gates::{Seats, lacks_gate};
+use rookery_protocol::MatchId;
+use rookery_protocol::client::{JsonText, Payload, PayloadCodec, PlayerInfo};
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::audience::Roster;
+use rookery_session::Session;
+use rookery_session::hub::Hub;
+use rookery_session::listener::Listener;
+use rookery_store::MatchRow;
+use serde::Serialize;
+
+/// The recording of a zone has ever more players.
+pub(crate) const PLAYERS_MAX: usize = 1_000;
+
+#[derive(Serialize)]
+struct Asked<'a> {
+    #[serde(rename = "match")]
+    target: MatchId,
+    private: bool,
+    label: BTreeMap<&'a str, &'a str>,
+    running: bool,
+    players: Vec<&'a PlayerInfo>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    data: Option<JsonText>,
+}
+
+/// Returns the delay of the module's newest version, or refuses if that lacks the gate.
+pub(crate) async fn newest_delay_ms(hub: &Hub, row: &MatchRow, gate: &str) -> Result<u64, Refusal> {
+    let manifest = hub.matches().modules().resolve(&row.module).await?.manifest;
+    match manifest.has_gate(gate) {
+        true => Ok(manifest.watch_delay_ms()),
+        false => Err(lacks_gate(&row.module, gate)),
+    }
+}
+
+pub(crate) async fn ask(
+    backend: &Arc<Backend>,
+    gate: &str,
+    (session, data): (&Session, Payload),
+    (row, roster): (&MatchRow, &Roster),
+) -> Result<Seats, Refusal> {
+    let data = data.into_bytes(PayloadCodec::Json);
+    let data = data.map_err(|error| Refusal::new(ErrorCode::BadMessage, format!("data: {error}")))?;
+    let (older, newest) = (roster.players).split_at(roster.players.len().saturating_sub(PLAYERS_MAX));
+    let viewer = session.player().to_string();
+    let own = older.iter().rfind(|member| member.player == viewer);
+    let asked = Asked {
+        target: row.id,
+        private: row.private,
+        label: roster.label.iter().map(|(name, value)| (&**name, &**value)).collect(),
+        running: row.status.is_live(),
+        players: own.into_iter().chain(newest).collect(),
+        data: JsonText::from_bytes(&data),
+    };
+    let asked = serde_json::to_string(&asked).ok().and_then(|text| JsonText::new(&text));
+    let asked = asked.ok_or_else(|| Refusal::new(ErrorCode::BadMessage, "data: it is nested too deeply"))?;
+    let answer = backend.gate_viewer(session, &row.module, gate, asked).await?;
+    Ok(answer
+        .and_then(|answer| answer.seats)
+        .unwrap_or(Seats::Only(Vec::new())))
+}

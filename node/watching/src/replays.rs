@@ -1,0 +1,155 @@
+//! The thread that computes replays, and whose turn it is. A player pays for its time from their share.
+
+mod projector;
+mod reels;
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use rookery_base::share::{Payer, Places, Sizes};
+use rookery_boxed::boxed;
+use rookery_cluster::context::NodeContext;
+use rookery_hosting::matches::Matches;
+use rookery_hosting::modules::Purpose;
+use rookery_hosting::recordings::whole::WholeRecording;
+use rookery_platform::clock::thread_cpu;
+use rookery_protocol::Seat;
+use rookery_protocol::error::Refusal;
+use rookery_protocol::peer::Over;
+use rookery_protocol::peer::audience::Roster;
+use rookery_store::MatchRow;
+use tokio::sync::oneshot;
+
+use self::projector::Projector;
+use self::reels::{Film, KEPT_FOR};
+use crate::background::{Background, busy};
+use crate::stage::end_of;
+
+const CLIP_MS_MAX: u64 = 60_000;
+
+/// How long a request waits for its turn.
+pub(crate) const TURN_WITHIN: Duration = Duration::from_secs(10);
+
+/// A part of a recording, as `replay.read` asks for it.
+#[derive(Debug, Clone)]
+pub struct Wanted {
+    /// 0 for the audience's view.
+    pub seat: Seat,
+    pub from: u64,
+    pub until: u64,
+    pub cursor: Option<String>,
+}
+
+/// As in `replay.clip`.
+#[derive(Debug, Clone)]
+pub struct Clip {
+    pub data: Bytes,
+    pub until: u64,
+    pub cursor: String,
+}
+
+/// The replays of this node.
+pub struct Replays {
+    context: Arc<NodeContext>,
+    matches: Arc<Matches>,
+    turn: Places,
+    thread: Background<Job>,
+}
+
+struct Job(Box<dyn FnOnce(&mut Projector) + Send>);
+
+#[boxed]
+impl Replays {
+    pub(crate) fn new(context: &Arc<NodeContext>, matches: &Arc<Matches>) -> Self {
+        Self {
+            context: Arc::clone(context),
+            matches: Arc::clone(matches),
+            turn: Places::new(Sizes {
+                all: 1,
+                ordinary: 1,
+                players: 1,
+                each: 1,
+            }),
+            thread: Background::default(),
+        }
+    }
+
+    /// Computes a clip of a recording that has a chapter. The caller has decided that the viewer may see it.
+    ///
+    /// # Errors
+    /// `match.closed` if it cannot be replayed, `module.not_found`, `unavailable`.
+    pub async fn clip(&self, row: &MatchRow, whole: &Arc<WholeRecording>, wanted: Wanted) -> Result<Clip, Refusal> {
+        let (first_ms, last_ms) = whole.times();
+        let from = wanted.from.clamp(first_ms, last_ms);
+        let until = wanted.until.clamp(from, last_ms.min(from + CLIP_MS_MAX));
+        let film = self.film(row, whole, from.saturating_sub(1), until).await?;
+        let wanted = Wanted { from, until, ..wanted };
+        self.in_turn(move |projector| projector.clip(&film, wanted)).await
+    }
+
+    /// The roster after the recording's last event.
+    pub(crate) async fn roster(&self, row: &MatchRow, whole: &Arc<WholeRecording>) -> Result<Roster, Refusal> {
+        if let Some(part) = whole.last_part() {
+            return Ok(part.roster(true));
+        }
+        let film = self.film(row, whole, u64::MAX, u64::MAX).await?;
+        self.in_turn(move |projector| projector.reels.roster(&film)).await
+    }
+
+    /// The recording with the versions that it runs between these match times.
+    async fn film(&self, row: &MatchRow, whole: &Arc<WholeRecording>, from: u64, until: u64) -> Result<Film, Refusal> {
+        let mut modules = BTreeMap::new();
+        let chapters = whole.chapters().iter().take(whole.chapter_at(until) + 1);
+        for chapter in chapters.skip(whole.chapter_at(from)) {
+            if let Entry::Vacant(missing) = modules.entry(chapter.digest()) {
+                missing.insert(
+                    self.matches
+                        .modules()
+                        .load(chapter.digest(), Purpose::RunningMatch)
+                        .await?,
+                );
+            }
+        }
+        Ok(Film {
+            match_id: row.id,
+            whole: Arc::clone(whole),
+            modules,
+            over: end_of(row).filter(|over| whole.has_end() || !matches!(over, Over::Ended { .. })),
+        })
+    }
+
+    async fn in_turn<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Projector) -> Result<T, Refusal> + Send + 'static,
+    ) -> Result<T, Refusal> {
+        let _timer = self.context.metrics().replay_seconds.start_timer();
+        let _turn = (tokio::time::timeout(TURN_WITHIN, self.turn.take()).await).map_err(|_| busy())?;
+        let (reply, answer) = oneshot::channel();
+        self.thread.start("replays", |inbox| run(&inbox));
+        self.thread.send(Job(Box::new(move |projector| {
+            if !reply.is_closed() {
+                let (began, result) = (thread_cpu(), work(projector));
+                let _ = reply.send((result, thread_cpu().saturating_sub(began)));
+            }
+        })));
+        let (result, took) = answer.await.map_err(|_| busy())?;
+        Payer::current().charge(took);
+        result
+    }
+}
+
+fn run(inbox: &Receiver<Box<Job>>) {
+    let mut projector = Projector::default();
+    loop {
+        match inbox.recv_timeout(KEPT_FOR / 4) {
+            Ok(job) => job.0(&mut projector),
+            Err(RecvTimeoutError::Timeout) => {}
+            Err(RecvTimeoutError::Disconnected) => return,
+        }
+        projector.make_room();
+    }
+}

@@ -1,0 +1,184 @@
+//! Makes clips of reels: seeks, plays on, and remembers where each clip has ended.
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use rookery_platform::clock::thread_cpu;
+use rookery_protocol::error::Refusal;
+use rookery_protocol::peer::audience::Beat;
+use rookery_protocol::{MatchId, Seat};
+use rookery_runtime::matches::beats::place;
+
+use super::reels::{Film, KEPT_FOR, Reels, unplayable};
+use super::{Clip, Wanted};
+use crate::access::AUDIENCE;
+use crate::camera::{self, Camera};
+use crate::link::link_of;
+use crate::stage::Stage;
+
+/// A clip grows by this much match time, until it has this size or has taken this long. Others wait meanwhile.
+const STRIDE_MS: u64 = 100;
+const CLIP_BYTES: usize = 256 << 10;
+const CLIP_TIME: Duration = Duration::from_millis(50);
+
+/// After so much computing a seek goes back to no further chapter.
+const LOOK_BACK_TIME: Duration = Duration::from_millis(300);
+
+/// The memory of all cursors, and the least that one counts.
+const CURSOR_BYTES_MAX: usize = 64 << 20;
+const CURSOR_BYTES: usize = 16 << 10;
+
+#[derive(Default)]
+pub(super) struct Projector {
+    pub(super) reels: Reels,
+    /// The oldest first.
+    cursors: VecDeque<Cursor>,
+}
+
+/// A recording that was played up to a place.
+struct Playhead {
+    stage: Stage,
+    cameras: Vec<Camera>,
+    place: u64,
+}
+
+struct Cursor {
+    name: String,
+    /// What a request must agree with: the match, its last owner's epoch, the view and the time.
+    key: (MatchId, Option<u64>, Seat, u64),
+    playhead: Box<Playhead>,
+    bytes: usize,
+    made: Instant,
+}
+
+impl Projector {
+    pub(super) fn clip(&mut self, film: &Film, wanted: Wanted) -> Result<Clip, Refusal> {
+        let epoch = film.whole.chapters().last().map(|chapter| chapter.epoch());
+        let key = |at_ms| (film.match_id, epoch, wanted.seat, at_ms);
+        let is_wanted =
+            |cursor: &Cursor| cursor.key == key(wanted.from) && Some(&cursor.name) == wanted.cursor.as_ref();
+        let found = self.cursors.iter().position(is_wanted);
+        let mut playhead = match found.and_then(|index| self.cursors.remove(index)) {
+            Some(cursor) => cursor.playhead,
+            None => Box::new(self.seek(film, wanted.seat, wanted.from)?),
+        };
+        let (mut until, done_at) = (wanted.from, thread_cpu() + CLIP_TIME);
+        loop {
+            until = wanted.until.min(until + STRIDE_MS);
+            self.play(film, &mut playhead, until)?;
+            if until == wanted.until || playhead.cameras[0].cues.bytes() >= CLIP_BYTES || thread_cpu() > done_at {
+                break;
+            }
+        }
+        if let Some(over) = film.over.as_ref().filter(|_| until >= film.whole.times().1) {
+            playhead.play(&Beat::end(until, over.clone()))?;
+        }
+        let (data, cursor) = (
+            playhead.cameras[0].cues.take(),
+            format!("{:016x}", rand::random::<u64>()),
+        );
+        let state = playhead.stage.state.as_ref();
+        let state_bytes = state.map_or(0, |(replica, _)| replica.bytes() + 128 * replica.rows());
+        self.cursors.push_back(Cursor {
+            name: cursor.clone(),
+            key: key(until),
+            bytes: CURSOR_BYTES + state_bytes + playhead.stage.values.bytes(),
+            playhead,
+            made: Instant::now(),
+        });
+        Ok(Clip { data, until, cursor })
+    }
+
+    pub(super) fn make_room(&mut self) {
+        self.reels.make_room();
+        let mut bytes: usize = self.cursors.iter().map(|cursor| cursor.bytes).sum();
+        while let Some(cursor) =
+            (self.cursors).pop_front_if(|oldest| bytes > CURSOR_BYTES_MAX || oldest.made.elapsed() > KEPT_FOR)
+        {
+            bytes -= cursor.bytes;
+        }
+    }
+
+    /// Returns a playhead at this time whose one camera has written an opening.
+    ///
+    /// Rows on the edge of an area of interest depend on the past. So two cameras run from the base, one with all of these rows and one with
+    /// none. Unless they come to agree, the seek begins a chapter earlier.
+    fn seek(&mut self, film: &Film, view: Seat, at_ms: u64) -> Result<Playhead, Refusal> {
+        let (chapters, done_at) = (film.whole.chapters(), thread_cpu() + LOOK_BACK_TIME);
+        let mut first = film.whole.chapter_at(at_ms);
+        loop {
+            let reel = self.reels.get(film, first, at_ms)?;
+            let (mut stage, mut cameras) = (Stage::new(link_of(film.match_id), reel.roster.head.clone()), Vec::new());
+            camera::play(&reel.scene, &mut stage, &mut []).map_err(unplayable)?;
+            if view != AUDIENCE
+                && stage
+                    .state
+                    .as_ref()
+                    .is_some_and(|(replica, _)| replica.schema().has_areas())
+            {
+                cameras = vec![Camera::new(view, &mut stage), Camera::widest(view, &mut stage)];
+            }
+            let mut playhead = Playhead {
+                stage,
+                cameras,
+                place: reel.scene.place,
+            };
+            self.play(film, &mut playhead, at_ms)?;
+            let Playhead { stage, cameras, .. } = &mut playhead;
+            let is_decided = cameras
+                .pop()
+                .is_none_or(|widest| widest.has_rows_of(&cameras[0], stage));
+            let continues = |before: &usize| {
+                let (before, chapter) = (&chapters[*before], &chapters[first]);
+                (before.last(), before.digest()) == (chapter.after(), chapter.digest())
+            };
+            if let Some(before) = first
+                .checked_sub(1)
+                .filter(continues)
+                .filter(|_| !is_decided && thread_cpu() < done_at)
+            {
+                first = before;
+                continue;
+            }
+            let mut camera = cameras.pop().unwrap_or_else(|| Camera::new(view, stage));
+            stage.at_ms = at_ms;
+            camera.cues = camera.opening(stage);
+            cameras.push(camera);
+            return Ok(playhead);
+        }
+    }
+
+    /// Plays all beats up to this time.
+    fn play(&mut self, film: &Film, playhead: &mut Playhead, until_ms: u64) -> Result<(), Refusal> {
+        let (chapters, last) = (film.whole.chapters(), film.whole.chapter_at(until_ms));
+        let end_of = |index: usize| place(chapters[index].start().incarnation, chapters[index].last());
+        let first = (0..=last)
+            .rev()
+            .take_while(|index| end_of(*index) > playhead.place)
+            .last();
+        for index in first.unwrap_or(last + 1)..=last {
+            let reel = self.reels.get(film, index, until_ms)?;
+            // It is ahead of the playhead only after a gap.
+            playhead.play(&reel.scene)?;
+            let beats = reel.beats[reel.beats.partition_point(|beat| beat.place <= playhead.place)..].iter();
+            for beat in beats.take_while(|beat| beat.place <= end_of(index) && beat.at_ms <= until_ms) {
+                playhead.play(beat)?;
+            }
+            if index < last {
+                playhead.place = end_of(index);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Playhead {
+    /// Plays a beat, unless it has passed that place.
+    fn play(&mut self, beat: &Beat) -> Result<(), Refusal> {
+        if beat.place <= self.place {
+            return Ok(());
+        }
+        self.place = beat.place;
+        camera::play(beat, &mut self.stage, &mut self.cameras).map_err(unplayable)
+    }
+}

@@ -1,0 +1,205 @@
+//! The recordings that players replay through this node. They come from the store alone, so no viewer causes work for a running match.
+//!
+//! Invariant: what is handed out was compared with the store a second ago at most, so an erasure ends its replays.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use rookery_base::share::{Payer, Places, Sizes};
+use rookery_hosting::modules::unavailable;
+use rookery_hosting::recordings::reading::{Stored, read_stored};
+use rookery_hosting::recordings::whole::WholeRecording;
+use rookery_protocol::MatchId;
+use rookery_protocol::client::PlayerInfo;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_session::hub::Hub;
+use rookery_store::MatchRow;
+
+use crate::{gate, link};
+
+pub(crate) const GATE: &str = "replay";
+
+const FRESH_FOR: Duration = Duration::from_secs(1);
+const KEPT_FOR: Duration = Duration::from_secs(120);
+const BYTES_MAX: usize = 256 << 20;
+
+/// What a player pays for the decoding of a recording, which runs on other threads.
+const DECODING_NS_PER_BYTE: u64 = 10;
+
+/// A match and its recording, as the store had them.
+pub(crate) struct Recorded {
+    pub(crate) row: MatchRow,
+    pub(crate) whole: Arc<WholeRecording>,
+    pub(crate) cast: Vec<PlayerInfo>,
+    /// 0 once the match is over.
+    pub(crate) delay_ms: u64,
+    stored: Stored,
+    read: Instant,
+    /// The match time was at least this at this instant, had it never paused.
+    clock: (u64, Instant),
+    /// What could be shown before the last events came.
+    shown_ms: Option<u64>,
+}
+
+pub(crate) struct Shelf {
+    slots: Mutex<HashMap<MatchId, Slot>>,
+    /// For reading a recording that is not here yet.
+    loading: Places,
+}
+
+struct Slot {
+    /// Locked while the store is read, which all viewers of the match wait for.
+    recorded: Arc<tokio::sync::Mutex<Option<Arc<Recorded>>>>,
+    used: Instant,
+    bytes: usize,
+    /// It is kept so much longer: a quiet match passes its delay by the recording's clock alone.
+    delay: Duration,
+}
+
+impl Recorded {
+    /// The first and the last match time that may be shown now.
+    pub(crate) fn times(&self) -> Result<(u64, u64), Refusal> {
+        let (first_ms, last_ms) = self.whole.times();
+        let now_ms = self.clock.0 + self.clock.1.elapsed().as_millis() as u64;
+        match now_ms.checked_sub(self.delay_ms).max(self.shown_ms) {
+            Some(end_ms) if end_ms >= first_ms => Ok((first_ms, end_ms.min(last_ms))),
+            _ => {
+                let refusal = Refusal::new(ErrorCode::Unavailable, "the match is younger than its delay");
+                Err(refusal.with("retry_ms", (first_ms + self.delay_ms).saturating_sub(now_ms)))
+            }
+        }
+    }
+
+    /// Whether events are missing that will never come.
+    pub(crate) fn is_partial(&self) -> bool {
+        let has_stopped = self.stored.recorded.is_some_and(|recorded| recorded.stopped.is_some());
+        has_stopped
+            || self
+                .whole
+                .gaps()
+                .iter()
+                .any(|gap| gap.next.is_some() || !self.row.status.is_live())
+    }
+
+    async fn read(hub: &Hub, match_id: MatchId, before: Option<&Self>) -> Result<Self, Refusal> {
+        let row = hub.context().store().read_match(match_id).await;
+        let row = row.map_err(|error| unavailable(&error))?.ok_or_else(link::not_found)?;
+        let newest_ms = gate::newest_delay_ms(hub, &row, GATE).await?;
+        let mut delay_ms = 0;
+        if row.status.is_live() {
+            let version = format!("{}@{}", row.module, row.digest);
+            delay_ms = newest_ms.max(
+                hub.matches()
+                    .modules()
+                    .resolve(&version)
+                    .await?
+                    .manifest
+                    .watch_delay_ms(),
+            );
+        }
+        let known = before.map(|before| before.stored.clone());
+        let (whole, stored) = read_stored(hub.matches(), &row, known.unwrap_or_default()).await?;
+        let (read, (_, last_ms)) = (Instant::now(), whole.times());
+        // Another owner may have taken events back.
+        let last_epoch = |whole: &WholeRecording| whole.chapters().last().map(|chapter| chapter.epoch());
+        let before = before.filter(|before| last_epoch(&before.whole) == last_epoch(&whole));
+        let unchanged = before.filter(|before| before.whole.span() == whole.span());
+        Ok(Self {
+            row,
+            cast: whole.cast(),
+            whole: Arc::new(whole),
+            delay_ms,
+            stored,
+            read,
+            clock: unchanged.map_or((last_ms, read), |before| before.clock),
+            shown_ms: before.and_then(|before| Some(before.times().ok()?.1)),
+        })
+    }
+}
+
+impl Shelf {
+    pub(crate) fn new() -> Self {
+        Self {
+            slots: Mutex::default(),
+            loading: Places::new(Sizes {
+                all: 2,
+                ordinary: 2,
+                players: 2,
+                each: 1,
+            }),
+        }
+    }
+
+    /// Returns a match's recording. With `row`, it is no older than that.
+    pub(crate) async fn get(
+        self: &Arc<Self>,
+        hub: &Hub,
+        match_id: MatchId,
+        row: Option<&MatchRow>,
+    ) -> Result<Arc<Recorded>, Refusal> {
+        let mut slot = self.slot(hub, match_id).lock_owned().await;
+        let is_fresh =
+            |known: &&Arc<Recorded>| known.read.elapsed() < FRESH_FOR && row.is_none_or(|row| *row == known.row);
+        if let Some(fresh) = slot.as_ref().filter(is_fresh) {
+            return Ok(Arc::clone(fresh));
+        }
+        let loading = match *slot {
+            Some(_) => None,
+            None => Some(self.loading.take().await),
+        };
+        let read = Recorded::read(hub, match_id, slot.as_deref()).await;
+        slot.take_if(|_| {
+            read.as_ref()
+                .is_err_and(|refusal| refusal.code == ErrorCode::MatchNotFound)
+        });
+        let recorded = Arc::clone(slot.insert(Arc::new(read?)));
+        let bytes = recorded.whole.bytes();
+        if loading.is_some() {
+            Payer::current().charge(Duration::from_nanos(bytes as u64 * DECODING_NS_PER_BYTE));
+        }
+        self.make_room(match_id, bytes, Duration::from_millis(recorded.delay_ms));
+        Ok(recorded)
+    }
+
+    fn slot(self: &Arc<Self>, hub: &Hub, match_id: MatchId) -> Arc<tokio::sync::Mutex<Option<Arc<Recorded>>>> {
+        let (mut slots, used) = (self.slots.lock(), Instant::now());
+        if slots.is_empty() {
+            hub.context().spawn(Arc::clone(self).sweep());
+        }
+        let (recorded, bytes, delay) = Default::default();
+        let slot = slots.entry(match_id).or_insert(Slot {
+            recorded,
+            used,
+            bytes,
+            delay,
+        });
+        slot.used = used;
+        Arc::clone(&slot.recorded)
+    }
+
+    /// Drops the recordings that were used least recently, but not this one.
+    fn make_room(&self, match_id: MatchId, bytes: usize, delay: Duration) {
+        let mut slots = self.slots.lock();
+        slots
+            .entry(match_id)
+            .and_modify(|slot| (slot.bytes, slot.delay) = (bytes, delay));
+        while slots.len() > 1 && slots.values().map(|slot| slot.bytes).sum::<usize>() > BYTES_MAX {
+            let oldest = slots.iter().map(|(id, slot)| (*id == match_id, slot.used, *id)).min();
+            slots.remove(&oldest.expect("there are two").2);
+        }
+    }
+
+    /// Runs until the shelf is empty.
+    async fn sweep(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(KEPT_FOR / 4).await;
+            let mut slots = self.slots.lock();
+            slots.retain(|_, slot| slot.used.elapsed() < KEPT_FOR + slot.delay);
+            if slots.is_empty() {
+                return;
+            }
+        }
+    }
+}
