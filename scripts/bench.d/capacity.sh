@@ -25,7 +25,7 @@ await_file() {
 start_capacity() {
     local number file urls='' listeners='' pids='' postmaster
     local -x ROOKERY_CLUSTER__SECRET='the secret of a cluster on loopback' ROOKERY_CLUSTER__SEEDS='' ROOKERY_STORE__URL=''
-    local -x ROOKERY_ENDPOINTS__STUDIO__URL=$webhooks ROOKERY_ENDPOINTS__STUDIO__PRIVATE=true
+    local -x ROOKERY_ENDPOINTS__STUDIO__URL=$webhooks ROOKERY_ENDPOINTS__STUDIO__PRIVATE=true ROOKERY_MATCHES__RECORD=failed
     stop_capacity
     rm -f "$scratch/database"
     # shellcheck disable=SC2016

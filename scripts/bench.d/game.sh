@@ -31,7 +31,7 @@ plays_game() {
     esac
 }
 
-# make_template WHO TEMPLATE: leaves its component in `module`. Each build makes its own project, once.
+# make_template WHO TEMPLATE [EDIT]: leaves its component in `module`. Each build makes its own project, once. The command EDIT gets its folder.
 make_template() {
     local dir=$scratch/games/$1 program
     module=$dir/$2.wasm
@@ -41,12 +41,15 @@ make_template() {
     (cd "$dir" && "$program" new "$2" --template "$2" --lang ts) &>"$scratch/new.log" || die "$(<"$scratch/new.log")"
     [[ ! -f $dir/$2/package-lock.json ]] ||
         (cd "$dir/$2" && npm ci --prefer-offline --ignore-scripts --no-audit --no-fund --loglevel error >/dev/null)
+    "${3:-true}" "$dir/$2"
     build_script "$1" "$dir/$2/match.ts" "$module"
 }
 
 # start_nodes WHO SCENARIO: with the scenario's module.
 start_nodes() {
     local module shared_code
+    # The templates have the gate `replay`, but Colyseus records nothing.
+    local -x ROOKERY_MATCHES__RECORD=failed
     case $1.$2 in
         rust.rooms) module=tests/guests/wanderers/wanderers.wasm ;;
         rust.*) module=tests/guests/swarm/swarm.wasm ;;

@@ -4,8 +4,9 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Params, RADIUS, TAU, World } from "../../../tests/guests/swarm/rules.ts";
 import { PLAYER_KEYS } from "../../../tests/guests/wanderers/rules.ts";
-import { type Figures, measure, quantile, sum } from "./meter.ts";
+import { type Figures, measure, sum } from "./meter.ts";
 import { fillRooms, type Run, type Seat, until } from "./seats.ts";
+import { quantile } from "./usage.ts";
 
 const TICK_MS = 50;
 /** One player in so many decodes the state. */

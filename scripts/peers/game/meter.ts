@@ -1,21 +1,14 @@
 // Measures what a server spends while its players play: CPU time, bytes and memory.
 
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isCluster, nodesOf, type Run, type Seat } from "./seats.ts";
+import { rssMib, total, watchCpu } from "./usage.ts";
 
 export type Figures = Record<string, number | undefined>;
 
-const CLOCK_TICK_MS = 10;
-
-const total = (values: number[]): number => values.reduce((all, one) => all + one, 0);
-const proc = (pid: string, file: string): string => readFileSync(`/proc/${pid}/${file}`, "utf8");
-
 export const sum = (seats: Seat[], figure: "bytes" | "bytesUp" | "frames" | "ticks"): number =>
   total(seats.map(({ player }) => player[figure]));
-export const quantile = (values: number[], share: number): number | undefined =>
-  Float64Array.from(values).sort()[Math.floor(values.length * share)];
 
 /** Only the ticks that reached the players count, so a server gains nothing by falling behind. */
 export async function measure(run: Run, seats: Seat[], hz: number): Promise<Figures & { tick_us: number }> {
@@ -43,31 +36,9 @@ export async function measure(run: Run, seats: Seat[], hz: number): Promise<Figu
     least_frames_per_s: Math.min(...ticks) / seconds,
     server_cpu_percent: serverMs / seconds / 10,
     client_cpu_percent: (user + system) / seconds / 10_000,
-    server_rss_mib: total(run.pids.map((pid) => Number(/VmRSS:\s+(\d+)/.exec(proc(pid, "status"))?.[1]))) / 1024,
+    server_rss_mib: total(run.pids.map(rssMib)),
     backup_kb_per_s: await backupRate?.(),
   };
-}
-
-/** Returns a function that gives a process's CPU time from now on, in milliseconds. */
-function watchCpu(pid: string): () => number {
-  const coarseMs = (): number => total(proc(pid, "stat").split(") ")[1].split(" ").slice(11, 13).map(Number)) * CLOCK_TICK_MS;
-  const [coarse, threads] = [coarseMs(), threadsMs(pid)];
-  // Threads count nanoseconds, but take them along when they end. The process keeps all, in two counters that round down.
-  return () =>
-    Math.max(total(Array.from(threadsMs(pid), ([id, ms]) => ms - (threads.get(id) ?? 0))), coarseMs() - coarse - 2 * CLOCK_TICK_MS);
-}
-
-function threadsMs(pid: string): Map<string, number> {
-  const times = new Map<string, number>();
-  for (const id of readdirSync(`/proc/${pid}/task`)) {
-    try {
-      times.set(id, Number.parseInt(proc(pid, `task/${id}/schedstat`), 10) / 1e6);
-    } catch (error) {
-      // Any thread but the first may just have ended.
-      if (id === pid) throw error;
-    }
-  }
-  return times;
 }
 
 /** Returns a function that gives the kB a second that a room sends to its backup from now on. */

@@ -3,10 +3,11 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { BEHIND_MS } from "./colyseus/wire.ts";
-import { type Figures, measure, quantile } from "./meter.ts";
+import { type Figures, measure } from "./meter.ts";
 import { type Pilot, type Scene, TEMPLATES, type Template } from "./pilots.ts";
 import type { Player, Rows } from "./player.ts";
 import { fillRooms, type Run, type Seat, until } from "./seats.ts";
+import { quantile } from "./usage.ts";
 
 const SAMPLE = 8;
 /** The time in which a countdown ends, V8 compiles Rapier, and a node forgets the jitter of the start. The warm-up follows. */
