@@ -389,6 +389,26 @@ export interface Region {
   nodes: string[];
 }
 
+/** A player and their seat. */
+export interface PlayerInfo {
+  /** The seat: a small number that is never reused within the match. */
+  seat: number;
+  /** The player's id, or `bot:<seat>` for a bot. */
+  player: string;
+  /** The display name. */
+  name: string;
+  /** The seat's role. */
+  role: "player" | "spectator" | "bot";
+}
+
+/** A moment that a match has marked. */
+export interface Mark {
+  /** The match time. */
+  at: number;
+  /** What the match has called it. */
+  text: string;
+}
+
 /** The fields of each request. */
 export interface Requests {
   /** Opens the session. It must be the first request of every connection, within 10 s. Refused with `unauthenticated`, `forbidden`, `not_ready`, `draining`. */
@@ -792,6 +812,49 @@ export interface Requests {
   };
   /** Lists the regions and their nodes. Measure the round trip to a node of each, and pass the times as `rtt` of `queue.join`. */
   "region.list": Record<never, never>;
+  /** Returns a match's link, by which it can be watched and replayed, but not joined. Refused with `match.not_found`. */
+  "watch.link": {
+    /** The match's id, name or room code. */
+    match: string;
+  };
+  /** Joins a match's audience, or changes the view. `watch.clip` follows. Send it again on each new connection. Refused with `match.not_found`, `match.closed`, `match.refused`, `match.too_many`, `forbidden`, `rate_limited`, `unavailable`. */
+  "watch.join": {
+    /** The match's link, id, name or room code. */
+    match: string;
+    /** The seat whose view to take. Default: the audience's view, or the viewer's own seat if they play in the match. */
+    seat?: number;
+    /** As in `match.join`. Default: none. */
+    password?: string;
+    /** JSON for the gate `watch`. Default: nothing. */
+    data?: Payload;
+  };
+  /** Leaves a match's audience. Refused with `match.not_found`. */
+  "watch.leave": {
+    /** The match's link. */
+    match: string;
+  };
+  /** Asks for a match's recording. Ask again for the newer marks and players of a running match. Refused with `match.not_found`, `match.closed`, `match.refused`, `forbidden`, `rate_limited`, `unavailable`. */
+  "replay.open": {
+    /** The match's link or id, or its name or room code while it runs. */
+    match: string;
+    /** As in `match.join`. Default: none. */
+    password?: string;
+    /** JSON for the gate `replay`. Default: nothing. */
+    data?: Payload;
+  };
+  /** Reads a part of a recording that this connection has opened. After `match.not_joined`, open it again. Refused with `match.not_joined`, `match.not_found`, `match.closed`, `module.not_found`, `forbidden`, `rate_limited`, `unavailable`. */
+  "replay.read": {
+    /** The match's link. */
+    match: string;
+    /** The seat whose view to take. Default: the audience's view, which 0 also means. */
+    seat?: number;
+    /** The match time at which the clip begins, with the state after all events of that millisecond. A time outside the recording counts as its nearest end. */
+    from: number;
+    /** The match time up to which it should reach. */
+    until: number;
+    /** That of the clip which ended at `from`. The new clip then continues it, unless the node has forgotten the cursor. Default: the view begins anew. */
+    cursor?: string;
+  };
 }
 
 /** Which answer each request has. */
@@ -849,6 +912,11 @@ export interface AnswerTo {
   "notification.list": "notification.listed";
   "notification.read": "notification.marked";
   "region.list": "region.listed";
+  "watch.link": "watch.linked";
+  "watch.join": "watch.joined";
+  "watch.leave": "watch.left";
+  "replay.open": "replay.opened";
+  "replay.read": "replay.clip";
 }
 
 /** The fields of each answer. */
@@ -1140,6 +1208,59 @@ export interface Answers {
     /** The regions. */
     regions: Region[];
   };
+  /** Answer to `watch.link`. A match's link. */
+  "watch.linked": {
+    /** The link. */
+    link: string;
+  };
+  /** Answer to `watch.join`. The session watches the match. Clips after this message are of the new view. */
+  "watch.joined": {
+    /** The match's link. */
+    link: string;
+    /** The seat whose view it has, or 0 for the audience's. */
+    seat: number;
+    /** The seats whose views it may take. Absent if it may take all. */
+    seats?: number[];
+    /** How far the view is behind the match. */
+    delay_ms: number;
+  };
+  /** Answer to `watch.leave`. The session does not watch the match any more. Pushed when the watcher has become one of its players. */
+  "watch.left": {
+    /** The match's link. */
+    link: string;
+  };
+  /** Answer to `replay.open`. The recording may be read. */
+  "replay.opened": {
+    /** The match's link. */
+    link: string;
+    /** The view to begin with: the viewer's own last seat, or 0 for the audience's. */
+    seat: number;
+    /** The players and bots whose views may be taken. */
+    players: PlayerInfo[];
+    /** The moments that the match has marked, in order. */
+    marks: Mark[];
+    /** The first match time that can be shown. */
+    start: number;
+    /** The last one. */
+    end: number;
+    /** Whether the match still runs, so that `end` grows. */
+    running: boolean;
+    /** Whether the recording has a gap, or has stopped at a bound. */
+    partial: boolean;
+  };
+  /** Answer to `replay.read`. A part of a recording. */
+  "replay.clip": {
+    /** The cues: base64 in JSON, `bin` in MessagePack. There may be none. */
+    data: Payload;
+    /** The match time up to which it reaches, which may be less than was asked for. */
+    until: number;
+    /** For the next `replay.read`. It serves once. */
+    cursor: string;
+    /** As in `replay.opened`. */
+    end: number;
+    /** As in `replay.opened`. */
+    running: boolean;
+  };
 }
 
 /** The fields of what the server says by itself. */
@@ -1376,5 +1497,21 @@ export interface Pushes {
     module?: string;
     /** When it was sent, in Unix milliseconds. */
     at: number;
+  };
+  /** Push. What has happened in a watched match since the last clip. */
+  "watch.clip": {
+    /** The match's link. */
+    link: string;
+    /** The cues: base64 in JSON, `bin` in MessagePack. There may be none. */
+    data: Payload;
+    /** The size of the audience, on all nodes. */
+    watchers: number;
+    /** The time between two clips. Show cues that much later, so that they follow each other evenly. */
+    every_ms: number;
+  };
+  /** Answer to `watch.leave`. The session does not watch the match any more. Pushed when the watcher has become one of its players. */
+  "watch.left": {
+    /** The match's link. */
+    link: string;
   };
 }

@@ -35,8 +35,8 @@ interface Show {
   hands: Map<number, { card?: number }>;
 }
 
-async function eventually(isTrue: () => boolean, what: string): Promise<void> {
-  for (const until = Date.now() + 40_000; !isTrue(); await sleep(10)) assert.ok(Date.now() < until, `not within 40 s: ${what}`);
+async function eventually(isTrue: () => boolean | Promise<boolean>, what: string): Promise<void> {
+  for (const until = Date.now() + 40_000; !(await isTrue()); await sleep(200)) assert.ok(Date.now() < until, `not within 40 s: ${what}`);
 }
 
 const skip = BINARY ? false : "ROOKERY_BIN does not name a binary";
@@ -96,7 +96,10 @@ test("a client watches and replays on through a killed gateway", { skip }, async
   await eventually(() => watched.isOver, "the watcher sees the end");
   assert.equal(heard.join(), "drawn,done");
 
-  await eventually(() => replay.marks.length === 1 && !replay.isRunning, "the recording has the mark and the end");
+  await eventually(
+    () => replay.refresh().then(() => replay.marks.length === 1 && !replay.isRunning),
+    "the recording has the mark and the end",
+  );
   await replay.seek((replay.marks[0]?.at ?? 0) - 1);
   assert.equal(cardIn(past.at()), 1);
   replay.on("ended", (_, result) => heard.push(result));

@@ -105,7 +105,7 @@ test("a replay tells each message once through a reconnect, outlives its end, an
 test("the end and the marks of a running match grow, and playing waits for them", async () => {
   const { cinema, clock, replay } = await replaying(Object.assign(new Cinema(), { running: true }));
   Object.assign(cinema, { end: 21_000, marks: [...cinema.marks, { at: 20_500, text: "again" }] });
-  await clock.pass(6000);
+  await clock.pass(31_000);
   assert.deepEqual([replay.end, replay.marks.length], [21_000, 2]);
   await cinema.done(replay.seek(Number.POSITIVE_INFINITY));
   replay.play();

@@ -2,6 +2,7 @@
 // only the newest is asked for. The clock never passes what has been read.
 
 import type { RookeryError } from "../errors.js";
+import type { Answers } from "../protocol.js";
 import { type Cue, takeWhile } from "./cues.js";
 
 /** The fields of `replay.read`. */
@@ -12,18 +13,7 @@ export interface Read {
   cursor?: string;
 }
 
-/** How far a recording reaches. */
-export interface Extent {
-  end: number;
-  running: boolean;
-}
-
-/** The fields of `replay.clip`. */
-export interface Clip extends Extent {
-  data: unknown;
-  until: number;
-  cursor: string;
-}
+export type Clip = Answers["replay.clip"];
 
 interface Seek {
   at: number;

@@ -2,16 +2,10 @@
 
 import type { Message } from "../frames.js";
 import type { Ask } from "../port.js";
-import type { PlayerInfo } from "../protocol.js";
-import type { Clip, Extent, Read } from "./playhead.js";
+import type { Answers } from "../protocol.js";
+import type { Clip, Read } from "./playhead.js";
 
-/** The fields of `replay.opened`. */
-export interface Outline extends Extent {
-  start: number;
-  seat: number;
-  players: readonly PlayerInfo[];
-  marks: readonly { at: number; text: string }[];
-}
+export type Outline = Omit<Answers["replay.opened"], "link">;
 
 export interface Recording {
   /** Absent where the outline cannot be asked for again. */

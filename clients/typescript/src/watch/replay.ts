@@ -2,7 +2,7 @@
 
 import type { RookeryError } from "../errors.js";
 import type { MatchTypes } from "../match.js";
-import type { PlayerInfo } from "../protocol.js";
+import type { Mark, PlayerInfo } from "../protocol.js";
 import type { Over } from "../seat.js";
 import { backoffMs } from "./backoff.js";
 import { ClipMatch, type Host, needSeat } from "./clip_match.js";
@@ -29,8 +29,8 @@ export interface ReplayEvents<T extends MatchTypes> {
 
 const SPEED_MAX = 16;
 const PROGRESS_MS = 200;
-// How often the marks, the players and the end of a running match are asked for.
-const OUTLINE_MS = 5000;
+// How often the marks, the players and the end of a running match are asked for. Each time costs the node a call of the gate.
+const OUTLINE_MS = 30_000;
 // A read is repeated so often after temporary refusals, which takes 8 to 16 s.
 const RETRIES = 6;
 
@@ -82,6 +82,11 @@ export class Replay<T extends MatchTypes = MatchTypes> extends ClipMatch<T, Repl
     return this.#head.running;
   }
 
+  /** Whether the recording lacks parts of the match: it has gaps, or has stopped at a limit. */
+  get isPartial(): boolean {
+    return !!this.#outline.partial;
+  }
+
   /** False in a pause, and at the end of a match that is over. */
   get isPlaying(): boolean {
     return this.#head.isPlaying;
@@ -93,7 +98,7 @@ export class Replay<T extends MatchTypes = MatchTypes> extends ClipMatch<T, Repl
   }
 
   /** The moments that the match has marked with `ctx.mark`, in order. */
-  get marks(): Outline["marks"] {
+  get marks(): readonly Mark[] {
     return this.#outline.marks;
   }
 
@@ -132,6 +137,11 @@ export class Replay<T extends MatchTypes = MatchTypes> extends ClipMatch<T, Repl
   override async view(seat: number): Promise<void> {
     this.#control().seek(undefined, needSeat(seat));
     return this.picture();
+  }
+
+  /** Asks for the newer `marks`, `viewable` and `end` of a running match now. Otherwise that happens every 30 s. */
+  async refresh(): Promise<void> {
+    if (this.#recording.open && !this.isStopped) this.#adopt(await this.#recording.open());
   }
 
   /** @internal */
@@ -215,8 +225,8 @@ export class Replay<T extends MatchTypes = MatchTypes> extends ClipMatch<T, Repl
       this.pause();
       this.#report(error);
     };
-    const ask = () => this.#recording.open?.().then((outline) => this.#adopt(outline), refused);
-    if (!this.isStopped) this.#outlineTimer = setTimeout(ask, OUTLINE_MS);
+    clearTimeout(this.#outlineTimer);
+    if (!this.isStopped) this.#outlineTimer = setTimeout(() => this.refresh().catch(refused), OUTLINE_MS);
   }
 }
 

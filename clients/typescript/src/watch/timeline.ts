@@ -25,7 +25,8 @@ function open(host: Host, signal: AbortSignal | undefined): Promise<Replay> {
   return new Promise((resolve) => {
     const stop = listen("open", ({ start, end, players = [], seat = 0, at }) => {
       stop();
-      const replay = new Replay(host, { read: (part) => read(host, part) }, { start, end, players, seat, marks: [], running: false });
+      const outline = { start, end, players, seat, marks: [], running: false, partial: false };
+      const replay = new Replay(host, { read: (part) => read(host, part) }, outline);
       const tellTime = () => tellTimeline("time", { at: replay.time, isPlaying: replay.isPlaying });
       const fail = ({ message }: Error) => tellTimeline("failed", { message });
       replay.on("progress", () => replay.isLoading || tellTime());

@@ -22,10 +22,13 @@ const button = element<HTMLButtonElement>("goal");
 export function offerReplays(game: Rookery, match: Match<Types>, live: Synced): void {
   // The recording is a few seconds behind the match, so it may lack the mark of a goal that this page has just seen.
   let seenMs = 0;
-  live.onField("cheer", (cheer) => {
-    if (cheer) seenMs = live.time;
-    if (live.state.goals.red + live.state.goals.blue > 0) button.hidden = isInTimeline;
-  });
+  live.watch(
+    ({ goals }) => goals.red + goals.blue,
+    (count, before = count) => {
+      if (count > before) seenMs = live.time;
+      if (count > 0) button.hidden = isInTimeline;
+    },
+  );
   button.onclick = async () => {
     // The space bar is for kicking, and would press a button that has the focus.
     button.blur();
@@ -40,6 +43,7 @@ async function start(game: Rookery, match: Match<Types>, seenMs: number): Promis
   const replay = await game.replay<Types>(match, { at: seenMs - BEFORE_MS, paused: true });
   goal = { replay, synced: await sync(replay, State) };
   const goalMs = Math.max(seenMs, replay.marks.at(-1)?.at ?? 0);
+  if (replay.isPartial && replay.end < goalMs - BEFORE_MS) throw new Error("The recording does not have this goal.");
   await replay.seek(goalMs - BEFORE_MS);
   replay.on("progress", (time) => time > goalMs + AFTER_MS && stop());
   replay.on("ended", () => stop());
