@@ -19,10 +19,10 @@ from_source="($(tests_that_need rebuilt))"
 # The tests of each step.
 declare -A tests_of=(
     [unit]="(not $processes) - $slow - $from_source"
-    [cluster]="$processes - binary(upgrade) - test(measured) - $slow"
+    [cluster]="$processes - binary(upgrade) - $released - test(measured) - $slow"
     [measured]="($processes & test(measured)) - $slow"
     [slow]="$slow - $earlier"
-    [upgrade]="binary(upgrade) - $earlier - $slow"
+    [upgrade]="(binary(upgrade) | $released) - $earlier - $slow"
     [earlier]=$earlier
     [rebuilt]='package(rookery-runtime) & (test(examples) | test(conformance))'
 )

@@ -10,6 +10,7 @@ mod services {
     mod integers;
     mod issuer;
     mod jobs;
+    mod kept_recordings;
     mod leaderboards;
     mod lost_writes;
     mod matchmaking;
@@ -23,4 +24,5 @@ mod services {
     mod social;
     mod storage;
     mod visitors;
+    mod watching;
 }

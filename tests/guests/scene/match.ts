@@ -6,6 +6,8 @@ export const gates = {
   chat(ctx) {
     ctx.commit.add(ctx.player.id, "lines", 1);
   },
+  watch: () => true,
+  replay: () => ({ seats: "all" }),
 };
 
 export const functions = {
@@ -40,7 +42,9 @@ export default class {
   }
   message(ctx, _seat, { finish, fail }) {
     if (fail) throw new Error(fail);
-    if (finish) ctx.finish(finish);
+    if (!finish) return;
+    ctx.mark(finish);
+    ctx.finish(finish);
   }
   signal(ctx, { topic, data }) {
     if (topic !== "operator") return;

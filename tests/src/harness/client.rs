@@ -1,5 +1,6 @@
 //! A player: an account, and a session that speaks the contract in either encoding. Tests write and read JSON, whatever the
-//! encoding: payload fields travel as the module's JSON text in MessagePack, and come back as the value they are.
+//! encoding: payload fields travel as the module's JSON text in MessagePack, and come back as the value they are. A frame of
+//! synced state comes as a push of the type `state`, with its bytes as base64 in `data`.
 //!
 //! A task of its own reads the socket, so that a test may send thousands of messages before it looks at what came.
 
@@ -122,8 +123,10 @@ impl Client {
                         return;
                     }
                 };
-                let tree = Tree::read(encoding, &frame).expect("a node sends well-formed frames");
-                let message = value_of(tree);
+                let message = match frame.first() {
+                    Some(&rookery_state::wire::MARK) => json!({"type": "state", "data": value_of_bytes(&frame)}),
+                    _ => value_of(Tree::read(encoding, &frame).expect("a node sends well-formed frames")),
+                };
                 let id = message.get("id").and_then(Value::as_i64);
                 let asker = id.and_then(|id| answering.lock().expect("no thread panics holding it").remove(&id));
                 match asker {

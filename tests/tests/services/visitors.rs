@@ -105,15 +105,23 @@ async fn erased_visitors_leave_the_log_and_the_timeline_and_the_recording_stays(
     let before = timeline(&ops, &id).await;
     let shown = json!(before).to_string();
     assert!(secrets.iter().all(|secret| shown.contains(secret)), "{shown}");
+    let search = async |text: &str| ops.get(&format!("/v1/timelines/{id}/search?text={text}")).await.1["events"].take();
+    assert!(search("secret-").await[0].is_object());
     for visitor in &visitors {
         erase(visitor).await;
     }
+    assert_eq!(search("secret-").await, json!([]));
+    let (status, outline) = ops.get(&format!("/v1/timelines/{id}/outline")).await;
+    assert_eq!(status, 200, "{outline}");
     secrets.extend(["secret-late".into(), namesake.player().into()]);
     let after = timeline(&ops, &id).await;
     assert_eq!(after.len(), before.len());
     let (view, (_, modules)) = (ops.match_view(&id).await, ops.get("/v1/trouble").await);
     assert_eq!(view["trouble"][0]["kind"], "exception", "{view}");
-    for shown in [json!([after, view["trouble"], modules]).to_string(), log().await] {
+    for shown in [
+        json!([after, outline, view["trouble"], modules]).to_string(),
+        log().await,
+    ] {
         let left = Vec::from_iter(secrets.iter().filter(|secret| shown.contains(*secret)));
         assert!(left.is_empty(), "{left:?} in {shown}");
         let own = format!("at the door Ana {} hello", ana.player());

@@ -27,7 +27,7 @@ pub(super) fn requests_and_pushes() -> (BTreeSet<String>, BTreeSet<String>) {
         let first = text.lines().next().unwrap_or_default().to_lowercase();
         if text.contains("\nAnswer: ") {
             requests.insert(kind.to_owned());
-        } else if first.starts_with("push.") || first.contains("also pushed") {
+        } else if first.starts_with("push.") || first.contains("also pushed") || first.contains(". pushed when") {
             pushes.insert(kind.to_owned());
         }
     }

@@ -1,6 +1,6 @@
 //! Sends every request of the protocol in a scene. A new request needs a line here.
 
-use rookery_tests::harness::{Client, Encoding, Frame, Socket, Trouble};
+use rookery_tests::harness::{Client, Encoding, Frame, Socket, Trouble, eventually};
 use serde_json::{Value, json};
 
 use super::lists;
@@ -27,6 +27,7 @@ impl Scene<'_> {
         for kind in ["session.ping", "region.list", "world.list"] {
             self.ask(kind, json!({})).await;
         }
+        self.ask_as_viewer().await;
         self.ask_about_matches().await;
         self.ask_about_chat_and_presence().await;
         self.ask_about_data().await;
@@ -57,7 +58,7 @@ impl Scene<'_> {
                 "function": "purse", "board": "wins", "kind": "member", "group": id, "name": word, "number": 1, "request": 1,
                 "code": if kind == "party.join" { json!(word) } else { json!(false) },
                 "role": if kind == "group.set_role" { "admin" } else { "player" },
-                "token": self.ana.account.access_token,
+                "token": self.ana.account.access_token, "from": 0, "until": 1,
             });
             let open = json!({"type": "session.open", "id": 1, "token": self.ana.account.access_token});
             let mut socket = Socket::connect(self.stage.cluster.node(1).client_address(), Encoding::Json).await;
@@ -73,6 +74,26 @@ impl Scene<'_> {
             }
         }
         faults
+    }
+
+    /// Ben has the link of Ana's match, and has opened its replay before the rule.
+    async fn ask_as_viewer(&self) {
+        let link = json!({"match": self.prop("link"), "from": 0, "until": 3_600_000});
+        if self.variant == Variant::Erasure {
+            eventually("the replay stops", async || {
+                self.ben.ask("replay.read", link.clone()).await.is_err()
+            })
+            .await;
+        }
+        for kind in ["replay.read", "replay.open", "watch.link", "watch.join"] {
+            self.ask(kind, link.clone()).await;
+        }
+        let clip = self
+            .ben
+            .push("watch.clip", |clip| clip.to_string().contains("match.joined"))
+            .await;
+        self.note("watch.clip", Ok(clip.to_string()));
+        self.ask("watch.leave", link).await;
     }
 
     async fn ask_about_matches(&self) {

@@ -111,6 +111,18 @@ impl Scene<'_> {
                 "timelines/{target}/{event}",
                 format!("timelines/{failed}/{event}?recording={recording}"),
             ),
+            (
+                "timelines/{target}/search",
+                format!("timelines/{failed}/search?recording={recording}"),
+            ),
+            (
+                "timelines/{target}/outline",
+                format!("timelines/{failed}/outline?recording={recording}"),
+            ),
+            (
+                "timelines/{target}/clip",
+                format!("timelines/{failed}/clip?recording={recording}"),
+            ),
         ] {
             let url = format!("http://{}/v1/{path}", self.stage.cluster.node(1).ops_address());
             self.note(&format!("GET /v1/{route}"), call("GET", url, "", Value::Null).await);

@@ -8,6 +8,7 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::routing::get;
 use axum::{Json, Router};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use rookery_tests::harness::{Account, Client, Encoding, Ops, TestCluster, eventually, publish_script, until};
 use serde_json::{Value, json};
 use sqlx::{AssertSqlSafe, SqlitePool};
@@ -206,7 +207,7 @@ impl Witness {
 
     /// Returns the answer, or the code of the refusal.
     pub(super) async fn ask(&self, kind: &str, fields: Value) -> Result<Value, String> {
-        let answer = self.client.ask(kind, fields).await;
+        let answer = self.client.ask(kind, fields).await.map(legible);
         let heard = answer
             .clone()
             .unwrap_or_else(|refused| json!([refused.message, refused.details]));
@@ -222,7 +223,7 @@ impl Witness {
     /// All frames so far.
     pub(super) async fn heard(&self) -> Vec<Value> {
         while let Ok(Some(push)) = self.client.next_push_within(Duration::ZERO).await {
-            self.heard.lock().unwrap().push(push);
+            self.heard.lock().unwrap().push(legible(push));
         }
         self.heard.lock().unwrap().clone()
     }
@@ -239,6 +240,15 @@ impl Witness {
         let is_it = |frame: &Value| frame["type"] == kind && frame["id"].is_null() && fits(frame);
         until(kind, async || self.heard().await.into_iter().find(is_it)).await
     }
+}
+
+/// Turns the cues of a clip into text, so that a search finds what they show.
+fn legible(mut frame: Value) -> Value {
+    if frame["type"] == "watch.clip" || frame["type"] == "replay.clip" {
+        let cues = BASE64_STANDARD.decode(frame["data"].as_str().unwrap()).unwrap();
+        frame["data"] = String::from_utf8_lossy(&cues).into();
+    }
+    frame
 }
 
 impl<'a> Scene<'a> {
@@ -278,6 +288,7 @@ impl<'a> Scene<'a> {
         }
         scene.meet().await;
         scene.earn().await;
+        scene.share_link().await;
         scene
     }
 
@@ -410,6 +421,17 @@ impl<'a> Scene<'a> {
         self.keep("version", stored["version"].clone());
         let audited = format!("select id from audit where path = '{path}' and status is not null");
         self.stage.until_stored(audited).await;
+    }
+
+    /// Ana gives Ben the link of her match, and he opens its replay.
+    async fn share_link(&self) {
+        let link = self.ana.must("watch.link", json!({"match": self.room})).await["link"].take();
+        eventually("Ana is in the recording", async || {
+            let opened = self.ben.ask("replay.open", json!({"match": link})).await;
+            opened.is_ok_and(|opened| opened["players"][0].is_object())
+        })
+        .await;
+        self.keep("link", link);
     }
 
     pub(super) fn ticket(&self) -> Value {

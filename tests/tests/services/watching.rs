@@ -1,0 +1,10 @@
+//! Holds docs/reference/watching.md against real nodes. All tests play tests/guests/parlour.
+
+mod access;
+mod audience;
+mod comparison;
+mod delay;
+mod film;
+mod moderation;
+mod parlour;
+mod seeded;
