@@ -76,7 +76,9 @@ async function arena({ check }, shop, open, shoot) {
       const { x, y } = ships.get(match.seat);
       return [synced.time, JSON.stringify([...ships].filter(([, ship]) => Math.hypot(ship.x - x, ship.y - y) < 800).sort(([a], [b]) => a - b))];
     };
-    const [time, ships] = await pilot.page.evaluate(near);
+    // A late node makes several steps in one millisecond, and a seek shows the last.
+    await pilot.page.evaluate(`globalThis.seen = new Map(); synced.subscribe(() => seen.size < 2 && seen.set(...(${near})()))`);
+    const [time, ships] = await pilot.until("two frames come", () => seen.size === 2 && [...seen][0]);
     await shoot(pilot, "arena-played");
     const fan = await open("the replay", await pilot.linkOf("Replay"));
     await fan.until("it plays", (seat) => match.seat === seat && match.time > match.start + 500, seat);

@@ -7,7 +7,7 @@ const BUNDLES = [
   ["@rookery/client", "dist/rookery.min.js", 19_700],
   ["@rookery/client/state", "dist/rookery-state.min.js", 21_800],
   ["@rookery/client/backend", "dist/rookery-backend.min.js", 2_900],
-  ["@rookery/client/watch", "dist/rookery-watch.min.js", 8_200],
+  ["@rookery/client/watch", "dist/rookery-watch.min.js", 8_500],
 ];
 for (const [name, file, max] of BUNDLES) {
   const bundle = readFileSync(file);

@@ -185,9 +185,14 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
 
   /** @internal */
   hear(event: MatchEvent): void {
-    if (!this.#holds) this.#tell(event);
+    this.inOrder(() => this.#tell(event));
+  }
+
+  /** Calls `tell` now, or after the events that are held back. */
+  protected inOrder(tell: () => void): void {
+    if (!this.#holds) tell();
     // A render may stay suspended for good.
-    else if (this.#held.push(() => this.#tell(event)) > EVENTS_MAX) this.#held.shift()?.();
+    else if (this.#held.push(tell) > EVENTS_MAX) this.#held.shift()?.();
   }
 
   #tell(event: MatchEvent): void {

@@ -6,6 +6,7 @@ import type { MatchTypes } from "./match.js";
 import type { Ask, MatchName, WithViewer } from "./port.js";
 import { reason } from "./refusal.js";
 import { Audiences } from "./watch/audiences.js";
+import { patiently } from "./watch/backoff.js";
 import { ClipMatch, needSeat } from "./watch/clip_match.js";
 import { WatchedMatch, type WatchOptions } from "./watch/live.js";
 import { recordingOnNode } from "./watch/recording.js";
@@ -27,11 +28,11 @@ export type { Replay, ReplayOptions, WatchedMatch, WatchOptions };
   return {
     async watch<T extends MatchTypes>(match: MatchName, { seat = 0, password, data, signal }: WatchOptions = {}) {
       const request = copyMessage({ type: "watch.join", match: nameOf(match), password, data });
-      return new WatchedMatch<T>(host, audiences, request).begin(needSeat(seat), signal);
+      return patiently(() => new WatchedMatch<T>(host, audiences, request).begin(needSeat(seat), signal), signal);
     },
     async replay<T extends MatchTypes>(match: MatchName, { password, data, ...options }: ReplayOptions = {}) {
       const recording = recordingOnNode(ask, copyMessage({ type: "replay.open", match: nameOf(match), password, data }));
-      return new Replay<T>(host, recording, await recording.open(options.signal)).begin(options);
+      return new Replay<T>(host, recording, await patiently(() => recording.open(options.signal), options.signal)).begin(options);
     },
     linkTo: async (match, signal) =>
       match instanceof ClipMatch ? match.id : ask({ type: "watch.link", match: nameOf(match) }, ({ link }) => link, signal),

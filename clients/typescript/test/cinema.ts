@@ -84,7 +84,7 @@ export class Cinema extends Stage {
     if (asked.type.startsWith("session.")) return answer({ type: "session.pong" });
     this.asked.push(asked);
     const code = asked.type === "replay.read" && !this.#isOpen ? "match.not_joined" : this.refusals.shift();
-    answer(code ? { type: "error", code } : this.#answer(asked));
+    answer(code ? { type: "error", code, details: code === "rate_limited" ? { retry_ms: 500 } : {} } : this.#answer(asked));
   };
 
   pushClip(cues: Buffer[]): void {

@@ -139,8 +139,29 @@ test("a replay plays up to a part that cannot be read", async () => {
   assert.deepEqual([errors, replay.isPlaying], [["module.not_found", 3500], false]);
 });
 
+test("opening waits for the time that a refusal names, and handlers hear the first events", async () => {
+  const cinema = await new Cinema().enter();
+  cinema.refusals = ["rate_limited", "rate_limited"];
+  const heard: unknown[] = [];
+  void cinema.game.replay("id", { at: cinema.end, paused: true }).then((replay) => {
+    replay.on("ended", (why) => heard.push(why));
+    replay.on("progress", (time) => heard.push(time));
+  });
+  await cinema.clock.pass(3000);
+  assert.deepEqual(heard, ["ended", cinema.end]);
+  cinema.refusals = Array(100).fill("rate_limited");
+  const abort = new AbortController();
+  const calls = [watch(cinema.game.replay("id", { signal: abort.signal })), watch(cinema.game.watch("id"))];
+  await cinema.clock.pass(200);
+  abort.abort();
+  await cinema.clock.pass(1);
+  assert.equal(calls.map(({ is }) => is).join(), "AbortError,pending");
+  await cinema.clock.pass(21_000);
+  assert.equal(calls[1]?.is, "rate_limited");
+});
+
 /** A page in the timeline's frame. `used` names what it must not touch. */
-function framed() {
+function framed(origin = "null") {
   const cinema = new Cinema();
   const [told, used, listeners] = [[] as Message[], [] as string[], new Set<(event: object) => void>()];
   const post = (data: Message, source: object = parent) =>
@@ -158,6 +179,7 @@ function framed() {
   };
   Object.assign(cinema.globals, {
     parent,
+    origin,
     location: { search: "?a=1&rookery-timeline" },
     addEventListener: (_: string, listener: () => void) => listeners.add(listener),
     removeEventListener: (_: string, listener: () => void) => listeners.delete(listener),
@@ -190,6 +212,16 @@ for (const way of ["quick", "join", "queue", "enter"] as const) {
     assert.deepEqual([match.seat, used, cinema.opens], [1, [], []]);
   });
 }
+
+test("a page with a public origin takes no clips from its parent", async () => {
+  const origins = { "https://play.test": "failed", "http://127.0.0.1.play.test": "failed", "http://127.0.0.1:81": "ready" };
+  for (const [origin, word] of Object.entries(origins)) {
+    const { cinema, told, game } = framed(origin);
+    loadWatch(cinema.globals);
+    await cinema.done(game.quick("race").catch(() => {}));
+    assert.deepEqual([told[0]?.type, told.length > 1], [word, word === "ready"]);
+  }
+});
 
 test("in the timeline's frame, a page without the import neither signs in nor joins, and says what to add", async () => {
   const { cinema, told, used, game } = framed();

@@ -1,9 +1,39 @@
-// How long a viewer waits after a temporary refusal. Pure.
+// How long a viewer waits after a temporary refusal.
+
+import type { RookeryError } from "../errors.js";
 
 const FIRST_MS = 250;
 const MAX_MS = 8000;
+const PATIENCE_MS = 20_000;
 
 /** `failures` counts the earlier refusals in a row. `chance`, from 0 to 1, keeps an audience from coming back all at once. */
 export function backoffMs(failures: number, retryMs: number | undefined, chance: number): number {
   return (retryMs ?? 0) + Math.min(FIRST_MS * 2 ** failures, MAX_MS) * (0.5 + chance / 2);
+}
+
+/** Repeats a call while its refusals name a time, as in a recording's first seconds. `call` must reject once the signal has fired. */
+export async function patiently<R>(call: () => Promise<R>, signal: AbortSignal | undefined): Promise<R> {
+  const lastAt = performance.now() + PATIENCE_MS;
+  for (;;) {
+    try {
+      return await call();
+    } catch (error) {
+      if (signal?.aborted) throw error;
+      const { retry, retryMs } = error as RookeryError;
+      if (!retry || !retryMs || performance.now() + retryMs > lastAt) throw error;
+      await sleep(backoffMs(1, retryMs, Math.random()), signal);
+    }
+  }
+}
+
+function sleep(ms: number, signal: AbortSignal | undefined): Promise<void> {
+  return new Promise((resolve) => {
+    const wake = () => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", wake);
+      resolve();
+    };
+    const timer = setTimeout(wake, ms);
+    signal?.addEventListener("abort", wake);
+  });
 }

@@ -182,7 +182,7 @@ export abstract class ClipMatch<T extends MatchTypes, More> extends Match<T> {
 
   /** Emits one of the subclass's events, and returns whether it has a handler. */
   protected announce(name: keyof More, ...args: unknown[]): boolean {
-    if (!this.#isStopped) this.emit(name as never, ...args);
+    this.inOrder(() => this.#isStopped || this.emit(name as never, ...args));
     return this.isHeard(name as never);
   }
 

@@ -153,11 +153,6 @@ export class Replay<T extends MatchTypes = MatchTypes> extends ClipMatch<T, Repl
     }, signal);
   }
 
-  /** @internal The recording is known to reach this far. */
-  extend(end: number): void {
-    this.#control().end = Math.max(this.end, end);
-  }
-
   protected override ended(why: Over, result: unknown): void {
     this.announce("ended", why, result);
   }
@@ -214,8 +209,7 @@ export class Replay<T extends MatchTypes = MatchTypes> extends ClipMatch<T, Repl
   #adopt(outline: Outline): void {
     if (this.isStopped) return;
     this.#outline = outline;
-    Object.assign(this.#head, { start: outline.start, running: outline.running });
-    this.extend(outline.end);
+    Object.assign(this.#control(), { start: outline.start, end: Math.max(this.end, outline.end), running: outline.running });
     if (outline.running) this.#askLater();
   }
 

@@ -1,7 +1,7 @@
 // The page as the picture of a timeline. Its parent takes the node's place: it has the clips and the controls. Every join gets the replay.
 //
 // To the parent: `ready`, `read {id, seat, from, until, cursor?}`, `time {at, isPlaying}`, `failed {message}`.
-// From it: `open {start, end, players, seat, at}`, `clip {id, clip | error}`, `control {at?, seat?, speed?, isPlaying?, end?}`.
+// From it: `open {start, end, players, seat, at}`, `clip {id, clip | error}`, `control {at?, seat?, speed?, isPlaying?}`.
 
 import { tellTimeline } from "../framed.js";
 import type { Message } from "../frames.js";
@@ -10,6 +10,9 @@ import { reason } from "../refusal.js";
 import type { Host } from "./clip_match.js";
 import type { Clip, Read } from "./playhead.js";
 import { Replay } from "./replay.js";
+
+// Any site can frame a page and make up clips. So a page takes them only without an origin, as in the console, or on the author's machine.
+const HARMLESS_ORIGIN = /^(null|https?:\/\/(127(\.\d+){3}|\[::1\]|([^/]+\.)?localhost)(:\d+)?)$/;
 
 let lastRead = 0;
 
@@ -22,6 +25,11 @@ export async function answerInTimeline(host: Host, { type }: Message, signal?: A
 }
 
 function open(host: Host, signal: AbortSignal | undefined): Promise<Replay> {
+  if (!HARMLESS_ORIGIN.test(globalThis.origin)) {
+    const message = "a page plays a timeline's recording only in a frame without an origin, or on localhost";
+    tellTimeline("failed", { message });
+    throw host.errorOf(reason("forbidden", message));
+  }
   return new Promise((resolve) => {
     const stop = listen("open", ({ start, end, players = [], seat = 0, at }) => {
       stop();
@@ -41,8 +49,7 @@ function open(host: Host, signal: AbortSignal | undefined): Promise<Replay> {
   });
 }
 
-async function control(replay: Replay, { at, seat, speed, isPlaying, end }: Message): Promise<void> {
-  if (end != null) replay.extend(end);
+async function control(replay: Replay, { at, seat, speed, isPlaying }: Message): Promise<void> {
   if (speed != null) replay.speed = speed;
   const seeks = [at != null && replay.seek(at), seat != null && replay.view(seat)];
   if (isPlaying != null) replay[isPlaying ? "play" : "pause"]();

@@ -53,16 +53,18 @@ async function replay(game: Rookery, link: string): Promise<Match<Types>> {
 
 /** A ship is sent only to the seats near it. So the audience's view has none, and a viewer follows a pilot. */
 function followPilots(match: WatchedMatch<Types> | Replay<Types>): void {
-  function follow(firstChoice: number): void {
-    const present = match.viewable.filter(({ seat }) => match.players.has(seat));
-    const pilot = present.find(({ seat }) => seat >= firstChoice) ?? present[0];
-    if (pilot) match.view(pilot.seat).catch(showError);
-  }
-  function findPilot(): void {
-    if (!match.players.has(match.seat)) follow(Number(query.get("seat")));
+  const present = (): number[] => match.viewable.map(({ seat }) => seat).filter((seat) => match.players.has(seat));
+  let wanted = Number(query.get("seat"));
+  /** While the wanted pilot is not in the match, another one stands in. */
+  function follow(): void {
+    const seat = [wanted, match.seat].find((seat) => present().includes(seat)) ?? present()[0];
+    if (seat && seat !== match.seat) match.view(seat).catch(showError);
   }
   element("next").hidden = false;
-  element("next").onclick = () => follow(match.seat + 1);
-  match.on("players", findPilot);
-  findPilot();
+  element("next").onclick = () => {
+    wanted = present().find((seat) => seat > match.seat) ?? present()[0];
+    follow();
+  };
+  match.on("players", follow);
+  follow();
 }

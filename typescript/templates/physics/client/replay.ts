@@ -45,8 +45,9 @@ async function start(game: Rookery, match: Match<Types>, seenMs: number): Promis
   const goalMs = Math.max(seenMs, replay.marks.at(-1)?.at ?? 0);
   if (replay.isPartial && replay.end < goalMs - BEFORE_MS) throw new Error("The recording does not have this goal.");
   await replay.seek(goalMs - BEFORE_MS);
-  replay.on("progress", (time) => time > goalMs + AFTER_MS && stop());
+  replay.on("progress", (time) => (time > goalMs + AFTER_MS || (replay.isPartial && time === replay.end)) && stop());
   replay.on("ended", () => stop());
+  replay.on("over", () => stop());
   replay.on("error", stop);
   replay.speed = SPEED;
   replay.play();
