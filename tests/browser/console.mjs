@@ -125,6 +125,13 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
     await inspect("match-log", `bets 35: ${MARKUP}`);
   });
 
+  await check("a recording that the node has forgotten is replaced once, and not for each request", async () => {
+    const recording = async (query = "") => (await two.ask(`/v1/timelines/${final}/outline${query}`)).recording;
+    const first = await recording("?recording=forgotten");
+    await eventually("the match goes on", async () => (await recording()) !== first);
+    expect((await recording("?recording=forgotten")) === first, "it is another one");
+  });
+
   await check("the focus and what was typed outlast live updates, and a hidden tab asks nothing", async () => {
     await tab.go("matches");
     await page.getByLabel("Module").pressSequentially("ta");
@@ -150,6 +157,7 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
     await tab.follow("semifinal");
     await inspect("match-failed", `match.ts:${FAILING_LINE}:`);
     await tab.follow("Timeline");
+    await tab.shows(/\d failures.*no game's page/s);
     await page.getByLabel("Skip ticks").check();
     await page.keyboard.press("Home");
     await tab.shows("Event 1: start");
@@ -300,11 +308,12 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
     expect((await two.ask(`/v1/matches/${final}`)).status === "running", "the match was ended");
   });
 
+  const moves = (await two.ask(`/v1/matches/${final}`)).owner === three.name ? 2 : 1;
   const doomed = await stage.tab("behind a proxy");
   await check("the console works under a proxy's prefix, and moves a match", async () => {
     await doomed.open(`${front}ops/console`);
     await doomed.go(`matches/${final}`);
-    if ((await two.ask(`/v1/matches/${final}`)).owner === three.name) await two.ask(`/v1/matches/${final}/move`, {});
+    if (moves === 2) await two.ask(`/v1/matches/${final}/move`, {});
     await doomed.shows(/Node\s+node-[12]/);
     await doomed.begin("Move");
     await doomed.page.locator("dialog select").selectOption(three.name);
@@ -315,8 +324,11 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
   await check("when a node is killed its matches are seen to move, the cluster says so, and so does its own console", async () => {
     await tab.go("matches");
     await tab.shows(/^final\s.*node-3\s+node-/m);
+    const handOvers = async () => (await two.ask(`/v1/timelines/${final}/outline`)).landmark_counts.owner;
+    await eventually("the moves are landmarks", async () => (await handOvers()) === moves, ARRIVE_MS);
     await three.stop("SIGKILL");
     await tab.shows(/^final\s.*node-[12] from node-3/m);
+    await eventually("the take-over is a landmark", async () => (await handOvers()) === moves + 1, ARRIVE_MS);
     await tab.go("cluster");
     await inspect("cluster-trouble", /What is wrong.*node-3/s);
     await doomed.shows("node-3, which serves this console, does not answer");
@@ -330,6 +342,8 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
     expect(JSON.parse(readFileSync(await file.path(), "utf8")).player === trollId, "the export is of somebody else");
     await tab.act("Erase", { confirm: "erase" });
     await tab.shows(/newest first(?!.*Jay).*Rook/s);
+    const clip = await (await fetch(`http://${two.ops}/v1/timelines/${final}/clip`)).json();
+    expect(clip.data === undefined ? /erased/.test(clip.message) : !atob(clip.data).includes(trollId), `a clip: ${JSON.stringify(clip)}`);
     await tab.go(`matches/${final}`);
     await tab.act("End");
     await tab.shows("ended", ".title");

@@ -42,6 +42,7 @@ const FILES = {
   }),
   "client/index.html": '<!doctype html><link rel="icon" href="data:,"><script type="module" src="/src/main.ts"></script>',
   "client/src/main.ts": `import { Rookery } from "@rookery/client";
+    import "@rookery/client/watch";
     import { useMatch } from "@rookery/client/react";
     import { sync } from "@rookery/client/state";
     import { name, server, type Types } from "rookery/game";
@@ -102,6 +103,10 @@ await play("vite.mjs", Tab, 700, async (stage, { first: binary, second: dir }) =
       if (version) await page.goto(view);
       for (const frame of frames) await shows(frame, PLAYING);
       expect(!/error|warn|fail/i.test(dev.job.output), dev.job.output);
+    });
+    await check(`${vite}: the view leads to the timeline, in which the page plays the recording`, async () => {
+      await page.goto(await page.getByRole("link", { name: "Timeline" }).evaluate(({ href }) => href));
+      await shows(page.frameLocator("iframe"), PLAYING);
     });
     await check(`${vite}: the page plays outside the view too, and follows a saved file`, async () => {
       await page.goto(dev.url);

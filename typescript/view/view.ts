@@ -127,6 +127,9 @@ async function keepAsking<T>(path: string, everyMs: number, use: (answer: T) => 
 async function keepShowingSynced(card: SyncedCard): Promise<void> {
   for (;;) {
     const seats = players.flatMap(({ published }) => [...published.seats]);
+    // After a match is over, the link still leads to it.
+    const [latest] = seats.at(-1) ?? [];
+    if (latest) Object.assign(find("#timeline"), { href: `/dev/console#/matches/${latest}/timeline`, hidden: false });
     const shown = card.show(new Map(seats.map(([match, { module }]) => [match, module])));
     await Promise.all([shown, ...players.map(({ published }) => published.fetchSynced())]);
     await new Promise((resolve) => setTimeout(resolve, SYNCED_EVERY_MS));

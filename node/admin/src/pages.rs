@@ -13,6 +13,7 @@ pub mod console;
 pub mod deployed;
 pub mod fallback;
 pub mod folder;
+pub mod frame;
 pub mod live;
 pub mod playground;
 

@@ -7,30 +7,41 @@ mod fields;
 mod gaps;
 mod kept;
 mod mask;
+mod outline;
+mod search;
 pub mod shown;
 pub mod view;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use rookery_boxed::boxed;
 use rookery_hosting::matches::Matches;
 use rookery_hosting::modules::{Purpose, unavailable};
 use rookery_protocol::Seat;
+use rookery_protocol::client::PlayerInfo;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::matches::event::{Event, Outcome};
 use rookery_runtime::matches::machine::{Applied, Match};
 use rookery_runtime::matches::recording::Playback;
 use rookery_runtime::wasm::Module;
-use rookery_store::Store;
+use rookery_store::{MatchRow, Store};
+use rookery_watching::{Replays, Wanted};
 use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_util::sync::CancellationToken;
 
 use self::kept::{Kept, Shelf};
 use self::mask::Mask;
-use self::shown::{effect_view, event_input, event_kind, output_view, payload};
-use self::view::{EventRequest, EventSummary, EventView, LoggedView, SeatView, TimelineRequest, TimelineView};
+use self::outline::Outline;
+use self::search::{Paces, Search};
+use self::shown::{effect_view, event_input, output_view, payload, summary};
+use self::view::{
+    CastView, ClipRequest, ClipView, EventRequest, EventView, LoggedView, OutlineRequest, OutlineView, SearchRequest,
+    SearchView, SeatView, TickView, TimelineRequest, TimelineView,
+};
 
 /// A node makes one replay at a time, so that players keep their processors. This is how long a request waits for its turn, and how
 /// long a replay may take.
@@ -42,15 +53,21 @@ const PAGE_LEN_MAX: u32 = 1_000;
 /// The most failed events that a timeline names.
 const FAILED_MAX: usize = 1_000;
 
-/// The characters of an input that a list of events shows.
-const PREVIEW_CHARS: usize = 80;
+/// How long one page of a search may take.
+const SEARCH_FOR: Duration = Duration::from_millis(250);
+
+/// The most events between one and the tick that syncs its changes.
+const AHEAD_MAX: usize = 1_000;
 
 /// The timelines of this node.
 pub struct Timelines {
     matches: Arc<Matches>,
     store: Store,
     shelf: Shelf,
-    turn: Arc<Semaphore>,
+    replays: Arc<Replays>,
+    replaying: Arc<Semaphore>,
+    /// The turn of requests that only read the journal. They do not wait for a replay.
+    reading: Arc<Semaphore>,
 }
 
 /// The end of a recording, as found by replaying its last chapter.
@@ -70,12 +87,14 @@ struct Replay {
 
 #[boxed]
 impl Timelines {
-    pub fn new(matches: Arc<Matches>, store: Store) -> Self {
+    pub fn new(matches: Arc<Matches>, store: Store, replays: Arc<Replays>) -> Self {
         Self {
             matches,
             shelf: Shelf::new(store.clone()),
             store,
-            turn: Arc::new(Semaphore::new(1)),
+            replays,
+            replaying: Arc::new(Semaphore::new(1)),
+            reading: Arc::new(Semaphore::new(1)),
         }
     }
 
@@ -84,8 +103,9 @@ impl Timelines {
     /// # Errors
     /// `match.not_found` if the match has no recording, `match.closed` if that cannot be replayed, `unavailable`.
     pub async fn timeline(&self, target: &str, request: TimelineRequest) -> Result<TimelineView, Refusal> {
-        let (from, limit) = (request.from, request.limit.unwrap_or(PAGE_LEN).clamp(1, PAGE_LEN_MAX));
-        let (turn, kept) = self.open(target, request.recording.as_deref(), None).await?;
+        let (from, limit) = (request.from, page_len(request.limit));
+        let turn = wait_for(&self.replaying).await?;
+        let (_, kept) = self.open(target, request.recording.as_deref(), None).await?;
         let last = kept.whole.chapters().len() - 1;
         let module = match kept.ending.get() {
             Some(_) => None,
@@ -110,7 +130,8 @@ impl Timelines {
     /// # Errors
     /// As of [`Timelines::timeline`], and `match.not_found` if the recording does not have the event.
     pub async fn event(&self, target: &str, event: u64, request: EventRequest) -> Result<EventView, Refusal> {
-        let (turn, kept) = self.open(target, request.recording.as_deref(), Some(event)).await?;
+        let turn = wait_for(&self.replaying).await?;
+        let (_, kept) = self.open(target, request.recording.as_deref(), Some(event)).await?;
         let Some(chapter) = kept.whole.chapter_of(event) else {
             let (first, last) = kept.whole.span();
             let why = match (first..=last).contains(&event) {
@@ -121,37 +142,159 @@ impl Timelines {
         };
         let module = self.module(&kept, chapter).await?;
         let mask = Mask::of(&self.store, &kept.whole).await?;
+        let hung_up = CancellationToken::new();
+        let _waiting = hung_up.clone().drop_guard();
         in_turn(turn, move || {
-            let is_before = |replay: &Replay| replay.chapter == chapter && replay.applied.record.no < event;
+            // A failure is found before its event is replayed.
+            let until = event - u64::from(kept.whole.failed().any(|failed| failed == event));
+            let is_before = |replay: &Replay| replay.chapter == chapter && replay.applied.record.no <= until;
             let before = kept.replay.lock().take().filter(is_before);
             let mut replay = before.map_or_else(|| Replay::of(&kept, chapter, &module), Ok)?;
-            let view = replay.event(&kept, &mask, event, request.seat)?;
+            let view = match replay.event(&kept, &mask, event, request.seat, &hung_up)? {
+                Some(mut view) => {
+                    if request.next_tick && view.state.is_some() {
+                        view.next_tick = replay.next_tick(&kept, &module, request.seat);
+                    }
+                    mask.results(&replay.applied.record.event, &mut view);
+                    Ok(view)
+                }
+                None => Err(Refusal::new(ErrorCode::Unavailable, "the caller has hung up")),
+            };
             // The last moments of a match are replayed in milliseconds, which is not worth an instance.
             *kept.replay.lock() = kept.stored.recorded.map(|_| replay);
-            Ok(view)
+            view
         })
         .await
     }
 
-    async fn open(
-        &self,
-        target: &str,
-        id: Option<&str>,
-        event: Option<u64>,
-    ) -> Result<(OwnedSemaphorePermit, Arc<Kept>), Refusal> {
-        let turn = tokio::time::timeout(REPLAY_WITHIN, Arc::clone(&self.turn).acquire_owned()).await;
-        let turn = turn.ok().and_then(Result::ok);
-        let turn = turn.ok_or_else(|| Refusal::new(ErrorCode::Unavailable, "the node is busy with other replays"))?;
+    /// Returns a page of the events that pass some filters.
+    ///
+    /// # Errors
+    /// As of [`Timelines::timeline`].
+    pub async fn search(&self, target: &str, request: SearchRequest) -> Result<SearchView, Refusal> {
+        let turn = wait_for(&self.reading).await?;
+        let (_, kept) = self.open(target, request.recording.as_deref(), None).await?;
+        if request.skip_steps && kept.paces.get().is_none() {
+            let paces = self.paces(&kept).await?;
+            kept.paces.get_or_init(|| paces);
+        }
+        let mask = Mask::of(&self.store, &kept.whole).await?;
+        in_turn(turn, move || {
+            let (began, unpaced) = (Instant::now(), Paces::new());
+            let search = Search {
+                whole: &kept.whole,
+                mask: &mask,
+                paces: kept.paces.get().unwrap_or(&unpaced),
+                request: &request,
+            };
+            let (events, next) = search.run(page_len(request.limit), || began.elapsed() > SEARCH_FOR);
+            Ok(SearchView {
+                recording: kept.id.clone(),
+                events,
+                next,
+            })
+        })
+        .await
+    }
+
+    /// Returns the times, players and landmarks of a match's recording.
+    ///
+    /// # Errors
+    /// As of [`Timelines::timeline`].
+    pub async fn outline(&self, target: &str, request: OutlineRequest) -> Result<OutlineView, Refusal> {
+        let turn = wait_for(&self.reading).await?;
+        let (row, kept) = self.open(target, request.recording.as_deref(), None).await?;
+        let marks = self.store.recording_marks(row.id).await;
+        let marks = marks.map_err(|error| unavailable(&error))?;
+        let mask = Mask::of(&self.store, &kept.whole).await?;
+        in_turn(turn, move || {
+            let mut outline = Outline::of(&kept.whole, &kept.stored, marks);
+            for landmark in &mut outline.landmarks {
+                landmark.text = mask.text(&landmark.text);
+            }
+            let players = kept.whole.cast().into_iter().map(|player| {
+                let (role, mut seat) = (player.role, seat_view(player));
+                mask.seats(std::slice::from_mut(&mut seat));
+                CastView { seat, role }
+            });
+            let owned =
+                |counts: BTreeMap<&str, u64>| counts.into_iter().map(|(kind, n)| (kind.to_owned(), n)).collect();
+            let (start, end) = kept.whole.times();
+            Ok(OutlineView {
+                recording: kept.id.clone(),
+                start,
+                end,
+                players: players.collect(),
+                kinds: owned(outline.kinds),
+                landmarks: outline.landmarks,
+                landmark_counts: owned(outline.landmark_counts),
+            })
+        })
+        .await
+    }
+
+    /// Returns a part of a match's recording as a seat or the audience saw it. No gate is asked, and there is no delay.
+    ///
+    /// # Errors
+    /// As of [`Timelines::timeline`], and `module.not_found` if a version was removed.
+    pub async fn clip(&self, target: &str, request: ClipRequest) -> Result<ClipView, Refusal> {
+        let turn = wait_for(&self.reading).await?;
+        let (row, kept) = self.open(target, request.recording.as_deref(), None).await?;
+        drop(turn);
+        // Cues cannot be masked. The last moments of a running match may still have a player who was erased.
+        if Mask::of(&self.store, &kept.whole).await?.hides_a_player_of(&kept.whole) {
+            let why = "a player of this recording was erased, so it has no picture";
+            return Err(Refusal::new(ErrorCode::MatchNotFound, why));
+        }
+        let (start, end) = kept.whole.times();
+        let from = request.from.unwrap_or(start).max(start).min(end);
+        let wanted = Wanted {
+            seat: request.seat.unwrap_or(0),
+            from,
+            until: request.until.unwrap_or(from).clamp(from, end),
+            cursor: request.cursor,
+        };
+        let clip = self.replays.clip(&row, &kept.whole, wanted).await?;
+        Ok(ClipView {
+            data: BASE64_STANDARD.encode(clip.data),
+            until: clip.until,
+            cursor: clip.cursor,
+            end,
+            running: row.status.is_live(),
+        })
+    }
+
+    /// The inputs of a version that was removed count as not paced.
+    async fn paces(&self, kept: &Kept) -> Result<Paces, Refusal> {
+        let digests: HashSet<_> = kept.whole.chapters().iter().map(|chapter| chapter.digest()).collect();
+        let mut paces = Paces::new();
+        for digest in digests {
+            match self.matches.modules().load(digest, Purpose::RunningMatch).await {
+                Err(refusal) if refusal.code == ErrorCode::ModuleNotFound => {}
+                loaded => paces.extend(loaded?.manifest().pace().map(|pace| (digest, pace))),
+            }
+        }
+        Ok(paces)
+    }
+
+    async fn open(&self, target: &str, id: Option<&str>, event: Option<u64>) -> Result<(MatchRow, Arc<Kept>), Refusal> {
         let row = self.store.get_match(target).await;
         let row = row.map_err(|error| unavailable(&error))?;
         let row = row.ok_or_else(|| Refusal::new(ErrorCode::MatchNotFound, format!("there is no match {target}")))?;
-        Ok((turn, self.shelf.get(&self.matches, &row, id, event).await?))
+        let kept = self.shelf.get(&self.matches, &row, id, event).await?;
+        Ok((row, kept))
     }
 
     async fn module(&self, kept: &Kept, chapter: usize) -> Result<Module, Refusal> {
         let digest = kept.whole.chapters()[chapter].digest();
         self.matches.modules().load(digest, Purpose::RunningMatch).await
     }
+}
+
+async fn wait_for(turns: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Refusal> {
+    let turn = tokio::time::timeout(REPLAY_WITHIN, Arc::clone(turns).acquire_owned()).await;
+    let turn = turn.ok().and_then(Result::ok);
+    turn.ok_or_else(|| Refusal::new(ErrorCode::Unavailable, "the node is busy with other replays"))
 }
 
 /// Does the work off the threads that serve sockets. The turn lasts until it is done, also if nobody waits any more.
@@ -167,7 +310,11 @@ async fn in_turn<T: Send + 'static>(
         .map_err(|_| Refusal::new(ErrorCode::Unavailable, "the node is stopping"))?
 }
 
-fn page(kept: &Kept, mask: &Mask, from: u64, limit: u32) -> TimelineView {
+fn page_len(limit: Option<u32>) -> usize {
+    limit.unwrap_or(PAGE_LEN).clamp(1, PAGE_LEN_MAX) as usize
+}
+
+fn page(kept: &Kept, mask: &Mask, from: u64, limit: usize) -> TimelineView {
     let Ending {
         diverged,
         mut seats,
@@ -184,7 +331,7 @@ fn page(kept: &Kept, mask: &Mask, from: u64, limit: u32) -> TimelineView {
         .whole
         .records(from)
         .take_while(|(_, record)| is_replayed(record.no));
-    let events = records.take(limit as usize).map(|(chapter, record)| {
+    let events = records.take(limit).map(|(chapter, record)| {
         let input = mask.input(&record.event, event_input(&record.event, chapter.start()));
         summary((record.no, record.at_ms), &record.event, record.outcome, &input)
     });
@@ -203,36 +350,20 @@ fn page(kept: &Kept, mask: &Mask, from: u64, limit: u32) -> TimelineView {
     }
 }
 
-fn summary((no, at_ms): (u64, u64), event: &Event, outcome: Outcome, input: &Value) -> EventSummary {
-    let (kind, seat) = event_kind(event);
-    let preview = if input.is_null() {
-        String::new()
-    } else {
-        input.to_string()
-    };
-    let outcome = match outcome {
-        Outcome::Applied => "applied",
-        Outcome::Refused => "refused",
-        Outcome::Trapped(_) => "failed",
-        Outcome::Stale => "stale",
-    };
-    EventSummary {
-        event: no,
-        at_ms,
-        kind: kind.into(),
-        seat,
-        preview: preview.chars().take(PREVIEW_CHARS).collect(),
-        outcome: outcome.into(),
-    }
+fn seats(game: &Match) -> Vec<SeatView> {
+    game.part().players().into_iter().map(seat_view).collect()
 }
 
-fn seats(game: &Match) -> Vec<SeatView> {
-    let seats = game.part().players().into_iter().map(|player| SeatView {
-        seat: player.seat,
-        player: player.player,
-        name: player.name,
-    });
-    seats.collect()
+fn seat_view(PlayerInfo { seat, player, name, .. }: PlayerInfo) -> SeatView {
+    SeatView { seat, player, name }
+}
+
+fn synced_state(game: &Match, seat: Option<Seat>) -> Option<Value> {
+    let state = game.part().state()?;
+    match seat {
+        Some(seat) => state.input_of(seat).map(|_| state.view(seat)),
+        None => Some(state.value()),
+    }
 }
 
 fn absent(kept: &Kept, why: String) -> Refusal {
@@ -286,9 +417,42 @@ impl Replay {
         })
     }
 
-    fn event(&mut self, kept: &Kept, mask: &Mask, event: u64, seat: Option<Seat>) -> Result<EventView, Refusal> {
+    /// Replays up to the next tick on a copy, so that a step forward still costs one event. None after a tick, or if none follows.
+    fn next_tick(&mut self, kept: &Kept, module: &Module, seat: Option<Seat>) -> Option<TickView> {
+        let (from, began) = (self.applied.record.no, Instant::now());
+        let ahead = || kept.whole.records(from).map(|(_, record)| record).take(AHEAD_MAX);
+        let tick = ahead().position(|record| matches!(record.event, Event::Tick { .. }));
+        let len = tick.filter(|len| *len > 0)?;
+        let (game, mut applied) = (self.playback.game(), Applied::default());
+        let image = game.image(None).ok()?;
+        let mut copy = Match::from_image(module, game.part().clone(), &image).ok()?;
+        for (record, number) in ahead().skip(1).take(len).zip(from + 1..) {
+            let is_new_instance = matches!(record.event, Event::Load { .. } | Event::Upgrade { .. });
+            if is_new_instance || record.no != number || began.elapsed() > REPLAY_WITHIN {
+                return None;
+            }
+            copy.replay(record, &mut applied).ok()?;
+        }
+        Some(TickView {
+            event: applied.record.no,
+            state: synced_state(&copy, seat)?,
+        })
+    }
+
+    /// Returns an event of which only the input is masked. None if the caller has hung up, as the console does when it moves on.
+    fn event(
+        &mut self,
+        kept: &Kept,
+        mask: &Mask,
+        event: u64,
+        seat: Option<Seat>,
+        hung_up: &CancellationToken,
+    ) -> Result<Option<EventView>, Refusal> {
         let (began, mut failure) = (Instant::now(), None);
         for number in self.playback.game().part().event_no() + 1..=event {
+            if hung_up.is_cancelled() {
+                return Ok(None);
+            }
             if number == event {
                 failure = self.playback.failure_ahead();
             }
@@ -301,10 +465,6 @@ impl Replay {
         // For a script, these are its fields.
         let saved = game.saved_on_copy().filter(|state| !state.is_empty());
         let (record, part) = (&applied.record, game.part());
-        let state = part.state().and_then(|state| match seat {
-            Some(seat) => state.input_of(seat).map(|_| state.view(seat)),
-            None => Some(state.value()),
-        });
         let log = applied.log.iter().map(|(level, text)| LoggedView {
             level: format!("{level:?}").to_lowercase(),
             text: text.clone(),
@@ -314,7 +474,7 @@ impl Replay {
             Outcome::Applied | Outcome::Refused | Outcome::Stale => None,
         };
         let input = mask.input(&record.event, event_input(&record.event, part.start()));
-        let mut view = EventView {
+        Ok(Some(EventView {
             recording: kept.id.clone(),
             summary: summary((record.no, record.at_ms), &record.event, record.outcome, &input),
             input,
@@ -325,10 +485,9 @@ impl Replay {
             trap,
             failure,
             seats: seats(game),
-            state,
+            state: synced_state(game, seat),
+            next_tick: None,
             saved: saved.map(|saved| fields::readable(payload(&saved))),
-        };
-        mask.results(&record.event, &mut view);
-        Ok(view)
+        }))
     }
 }

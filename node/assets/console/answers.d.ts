@@ -140,7 +140,18 @@ declare namespace Api {
     failure: Failure | null;
     seats: Seat[];
     state: unknown;
+    next_tick?: { event: number; state: unknown };
     saved: unknown;
+  };
+  type Search = { events: EventSummary[]; next: number | null };
+  type Landmark = { event: number; at_ms: number; kind: string; text: string };
+  type Outline = {
+    start: number;
+    end: number;
+    players: { seat: number; player: string; name: string; role: string }[];
+    kinds: Record<string, number>;
+    landmarks: Landmark[];
+    landmark_counts: Record<string, number>;
   };
 
   type Module = {

@@ -47,7 +47,7 @@ export function withQuery(base, query) {
   return given.length === 0 ? base : `${base}?${new URLSearchParams(given.map(([name, value]) => [name, String(value)]))}`;
 }
 
-/** @typedef {{ json?: unknown, body?: BodyInit, headers?: Record<string, string>, withinMs?: number }} Options */
+/** @typedef {{ json?: unknown, body?: BodyInit, headers?: Record<string, string>, withinMs?: number, signal?: AbortSignal }} Options */
 
 /**
  * Makes a request, and returns the body of a good answer.
@@ -55,12 +55,13 @@ export function withQuery(base, query) {
  * @param {string} route Below `/v1/`.
  * @param {Options} [options]
  */
-export async function request(method, route, { json, body, headers, withinMs } = {}) {
+export async function request(method, route, { json, body, headers, withinMs, signal } = {}) {
   // A browser resolves such a segment, escaped or not, and the request would be about something else.
   if (/\/\.{0,2}(\/|$)/.test(route.split("?")[0])) {
     throw new ApiError("bad_message", "a browser cannot ask for a name that is empty, . or ..; use the command line");
   }
   const bearer = token.get();
+  const timeout = AbortSignal.timeout(withinMs ?? (method === "GET" ? READ_WITHIN_MS : LONG_MS));
   let answer;
   let content;
   try {
@@ -74,7 +75,7 @@ export async function request(method, route, { json, body, headers, withinMs } =
         ...headers,
       },
       cache: "no-store",
-      signal: AbortSignal.timeout(withinMs ?? (method === "GET" ? READ_WITHIN_MS : LONG_MS)),
+      signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
     });
     content = await answer.blob();
   } catch {

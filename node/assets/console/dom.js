@@ -5,7 +5,7 @@
 /** @typedef {string | number | false | null | undefined | Described | Child[]} Child */
 
 const SVG = "http://www.w3.org/2000/svg";
-const SVG_TAGS = new Set(["svg", "path", "line"]);
+const SVG_TAGS = new Set(["svg", "path", "line", "title"]);
 
 /** The description of an element. It is a class, so that no JSON from a player can pass for one. */
 export class Described {

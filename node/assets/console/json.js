@@ -10,6 +10,10 @@ import { redraw, remember } from "./live.js";
 const LINE_CHARS = 72;
 /** A tree up to this length begins wholly unfolded. */
 const SMALL_CHARS = 1500;
+/** A longer text is folded. */
+const TEXT_CHARS = 200;
+/** In a larger tree, a branch with more entries than this begins folded. */
+const OPEN_ENTRIES_MAX = 16;
 const ENTRIES_AT_ONCE = 100;
 
 /**
@@ -30,7 +34,23 @@ export function preview(value, chars = 160) {
 }
 
 /**
- * Shows a value. Its first two levels are open; what the operator unfolds stays so while the value changes.
+ * Shows a text, or its beginning with a button for the rest.
+ * @param {string} id Names the text within its page.
+ * @param {string} text
+ */
+export function folded(id, text) {
+  if (text.length <= TEXT_CHARS) return text;
+  const fold = remember(`text ${id}`, () => ({ isOpen: false }));
+  const onclick = () => {
+    fold.isOpen = !fold.isOpen;
+    redraw();
+  };
+  const button = h("button", { type: "button", onclick }, fold.isOpen ? "Fold" : `Show all ${count(text.length, "character")}`);
+  return fold.isOpen ? [button, " ", text] : [`${text.slice(0, LINE_CHARS)}… `, button];
+}
+
+/**
+ * Shows a value. What the operator unfolds stays so while the value changes.
  * @param {string} id Names the tree within its page.
  * @param {unknown} root
  */
@@ -43,9 +63,10 @@ export function tree(id, root) {
     const key = JSON.stringify(place);
     const name = place.length > 0 && [h("bdi.key", {}, place.at(-1)), ": "];
     const text = JSON.stringify(value) ?? "null";
-    if (!isBranch(value) || text.length <= LINE_CHARS) return h("div", { key }, name, text);
+    if (!isBranch(value) || text.length <= LINE_CHARS) return h("div", { key }, name, folded(`${id} ${key}`, text));
     const entries = Object.entries(value);
-    const shown = unfolded.get(key) ?? (isSmall || place.length < 2 ? ENTRIES_AT_ONCE : 0);
+    const isOpen = isSmall || place.length === 0 || (place.length === 1 && entries.length <= OPEN_ENTRIES_MAX);
+    const shown = unfolded.get(key) ?? (isOpen ? ENTRIES_AT_ONCE : 0);
     /** @param {number} length */
     const show = (length) => (/** @type {Event} */ event) => {
       event.preventDefault();

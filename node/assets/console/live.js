@@ -6,6 +6,8 @@ import { ApiError, call } from "./api.js";
 export const EVERY_MS = 2000;
 export const SLOW_MS = 10_000;
 export const ONCE = Number.POSITIVE_INFINITY;
+/** How often a request is checked for being outdated. A quicker one is completed, so that a held key shows its steps. */
+const OUTDATED_EVERY_MS = 200;
 
 /**
  * The last good answer, and the error of the last request if that failed.
@@ -16,7 +18,7 @@ export const ONCE = Number.POSITIVE_INFINITY;
 /**
  * @typedef {object} Watch
  * @property {string} key What is wanted now.
- * @property {(previous: unknown) => Promise<unknown>} load
+ * @property {(previous: unknown, signal: AbortSignal) => Promise<unknown>} load
  * @property {number} everyMs
  * @property {number} dueAt
  * @property {boolean} isLoading
@@ -69,9 +71,10 @@ export function read(route, everyMs = EVERY_MS) {
 
 /**
  * Returns the result of `load`, which gets its previous one. A slot has one request at a time, and keeps its value while the key changes.
+ * The signal tells `load` that another key waits, or that the slot is gone.
  * @template T
  * @param {string} key
- * @param {(previous: T | undefined) => Promise<T>} load
+ * @param {(previous: T | undefined, signal: AbortSignal) => Promise<T>} load
  * @returns {Source<T>}
  */
 export function watch(key, load, everyMs = EVERY_MS, slot = key) {
@@ -106,14 +109,17 @@ async function load(watched) {
   watched.isLoading = true;
   watched.dueAt = ONCE;
   let againMs = watched.everyMs;
+  const [{ key }, outdated] = [watched, new AbortController()];
+  const checking = setInterval(() => (watched.key !== key || !watched.isWanted) && outdated.abort(), OUTDATED_EVERY_MS);
   try {
-    watched.source = { value: await watched.load(watched.source.value) };
+    watched.source = { value: await watched.load(watched.source.value, outdated.signal) };
   } catch (thrown) {
     const error = thrown instanceof ApiError ? thrown : new ApiError("internal", String(thrown));
     const isPassing = ["unreachable", "unavailable", "not_ready", "rate_limited"].includes(error.code);
-    watched.source = { value: isPassing ? watched.source.value : undefined, error };
+    if (!outdated.signal.aborted) watched.source = { value: isPassing ? watched.source.value : undefined, error };
     againMs = isPassing ? EVERY_MS : Math.max(againMs, SLOW_MS);
   }
+  clearInterval(checking);
   watched.isLoading = false;
   watched.dueAt = Math.min(watched.dueAt, performance.now() + againMs);
   redraw();

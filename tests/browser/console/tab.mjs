@@ -69,7 +69,7 @@ export class ConsoleTab extends Tab {
       await page.emulateMedia({ colorScheme });
       await page.setViewportSize({ width, height: 800 });
       const found = await page.evaluate(async (options) => {
-        const serious = (await axe.run(options)).violations.filter(({ impact }) => ["serious", "critical"].includes(impact));
+        const serious = (await axe.run({ ...options, iframes: false })).violations.filter(({ impact }) => ["serious", "critical"].includes(impact));
         return [
           ...serious.map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`),
           document.documentElement.scrollWidth > innerWidth && "it scrolls sideways",

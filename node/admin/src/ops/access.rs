@@ -177,7 +177,9 @@ fn check_browser(headers: &HeaderMap) -> Result<(), Denial> {
     let host = text(headers, "host").unwrap_or_default();
     let origin = text(headers, "origin");
     let is_same = origin.is_none_or(|origin| origin.split_once("://").is_some_and(|(_, from)| from == host));
-    if is_same && is_address(host) {
+    // A page names no origin when it asks for a picture, a script or a frame. A link may still be followed.
+    let is_embedded = is_cross_origin(headers) && text(headers, "sec-fetch-dest").is_some_and(|to| to != "document");
+    if is_same && !is_embedded && is_address(host) {
         return Ok(());
     }
     let message = "without a token the operators' listener serves no other origin and no host name; use its address";

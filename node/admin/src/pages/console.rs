@@ -49,6 +49,10 @@ const FILES: &[File] = files! {
     "/console/plots.js", "text/javascript; charset=utf-8", "console/plots.js";
     "/console/problems.js", "text/javascript; charset=utf-8", "console/problems.js";
     "/console/rollout.js", "text/javascript; charset=utf-8", "console/rollout.js";
+    "/console/timeline/bar.js", "text/javascript; charset=utf-8", "console/timeline/bar.js";
+    "/console/timeline/details.js", "text/javascript; charset=utf-8", "console/timeline/details.js";
+    "/console/timeline/events.js", "text/javascript; charset=utf-8", "console/timeline/events.js";
+    "/console/timeline/picture.js", "text/javascript; charset=utf-8", "console/timeline/picture.js";
 };
 
 /// The routes of the console's files, for the operators' listener. `needs_token` tells the page to begin by asking for one.

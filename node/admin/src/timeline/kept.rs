@@ -17,6 +17,7 @@ use rookery_protocol::MatchId;
 use rookery_protocol::error::Refusal;
 use rookery_store::{MatchRow, Store, StoreError};
 
+use super::search::Paces;
 use super::{Ending, Replay};
 
 /// The recordings that are kept, and for how long after their last use. The one that was used least recently goes first.
@@ -28,12 +29,15 @@ const KEPT_FOR: Duration = Duration::from_secs(600);
 pub(super) struct Kept {
     pub(super) match_id: MatchId,
     pub(super) id: String,
-    pub(super) whole: WholeRecording,
+    /// The forgotten id for which it was fetched. Without this, each request with that id would fetch another.
+    replaces: Mutex<Option<String>>,
+    pub(super) whole: Arc<WholeRecording>,
     pub(super) stored: Stored,
     /// That of the match's row when it was read.
     epoch: u64,
     bytes: usize,
     pub(super) ending: OnceLock<Ending>,
+    pub(super) paces: OnceLock<Paces>,
     /// Where the last request has stopped. One for a later event of that chapter goes on from there.
     pub(super) replay: Mutex<Option<Replay>>,
 }
@@ -65,7 +69,9 @@ impl Shelf {
             let is_current = kept.stored.recorded.is_some() && kept.epoch == row.configuration.epoch;
             is_current && event.is_some_and(|event| kept.whole.chapter_of(event).is_some())
         };
-        let found = self.find(row.id, |kept| Some(&*kept.id) == id);
+        let asked = id.map(str::to_owned);
+        let has_id = |kept: &Kept| id.is_some_and(|id| kept.id == id || *kept.replaces.lock() == asked);
+        let found = self.find(row.id, has_id);
         if let Some(kept) = found.or_else(|| self.find(row.id, has_event)) {
             if !is_void(&self.store, &kept).await.map_err(|error| unavailable(&error))? {
                 return Ok(self.keep(kept));
@@ -80,16 +86,21 @@ impl Shelf {
         (row.id, epoch, whole.span(), gaps, stopped).hash(&mut hasher);
         let id = format!("{:016x}", hasher.finish());
         if let Some(same) = self.find(row.id, |kept| kept.id == id) {
+            if asked.is_some() {
+                *same.replaces.lock() = asked;
+            }
             return Ok(self.keep(same));
         }
         let kept = Arc::new(Kept {
             match_id: row.id,
             id,
+            replaces: Mutex::new(asked),
             bytes: whole.bytes(),
-            whole,
+            whole: Arc::new(whole),
             stored,
             epoch,
             ending: OnceLock::new(),
+            paces: OnceLock::new(),
             replay: Mutex::default(),
         });
         let (recordings, store) = (Arc::downgrade(&self.recordings), self.store.clone());

@@ -69,6 +69,7 @@ impl Mask {
         }
         let said = view.outputs.iter_mut().filter_map(|output| output.get_mut("said"));
         let states = view.state.iter_mut().chain(&mut view.saved);
+        let states = states.chain(view.next_tick.as_mut().map(|tick| &mut tick.state));
         for value in said.chain(&mut view.effects).chain(states) {
             self.value(value);
         }
@@ -109,11 +110,16 @@ impl Mask {
     }
 
     /// Whether an event is an erased player's own: their join, or their input.
-    fn hides(&self, event: &Event) -> bool {
+    pub(super) fn hides(&self, event: &Event) -> bool {
         event
             .joiner()
             .is_some_and(|(player, ..)| self.players.contains(&player))
             || event.input().is_some_and(|(seat, _)| self.seats.contains(&seat))
+    }
+
+    /// Whether somebody who has played, and not only visited, is erased.
+    pub(super) fn hides_a_player_of(&self, whole: &WholeRecording) -> bool {
+        !self.players.is_empty() && whole.cast().iter().any(|one| self.is_erased(&one.player))
     }
 
     fn is_erased(&self, id: &str) -> bool {

@@ -5,11 +5,40 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use rookery_protocol::Seat;
 use rookery_protocol::peer::TransferredPlayer;
 use rookery_runtime::matches::effect::Effect;
-use rookery_runtime::matches::event::{Event, Topic};
+use rookery_runtime::matches::event::{Event, Outcome, Topic};
 use rookery_runtime::matches::output::{Body, Output};
 use rookery_runtime::matches::part::StartRecord;
 use rookery_runtime::matches::sender;
 use serde_json::{Value, json};
+
+use super::view::EventSummary;
+
+/// The characters of an input that a list of events shows.
+const PREVIEW_CHARS: usize = 80;
+
+/// Returns an event for a list.
+pub(super) fn summary((no, at_ms): (u64, u64), event: &Event, outcome: Outcome, input: &Value) -> EventSummary {
+    let (kind, seat) = event_kind(event);
+    let preview = if input.is_null() {
+        String::new()
+    } else {
+        input.to_string()
+    };
+    let outcome = match outcome {
+        Outcome::Applied => "applied",
+        Outcome::Refused => "refused",
+        Outcome::Trapped(_) => "failed",
+        Outcome::Stale => "stale",
+    };
+    EventSummary {
+        event: no,
+        at_ms,
+        kind: kind.into(),
+        seat,
+        preview: preview.chars().take(PREVIEW_CHARS).collect(),
+        outcome: outcome.into(),
+    }
+}
 
 /// Returns the kind of an event, and the seat that it is about.
 pub(super) fn event_kind(event: &Event) -> (&'static str, Option<Seat>) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rookery_protocol::client::Role;
 use rookery_protocol::peer::MatchFailure;
 use rookery_protocol::{MatchId, Seat};
 use schemars::JsonSchema;
@@ -27,6 +28,9 @@ pub struct EventRequest {
     pub recording: Option<String>,
     /// The seat whose view is wanted in place of the whole synced state.
     pub seat: Option<Seat>,
+    /// Whether the answer shall have `next_tick`.
+    #[serde(default)]
+    pub next_tick: bool,
 }
 
 /// The recording of a match: all its events if it is recorded whole, else those since its last snapshot.
@@ -106,6 +110,9 @@ pub struct EventView {
     pub seats: Vec<SeatView>,
     /// The synced state after the event. Null if the module has none, or nobody has the seat.
     pub state: Option<Value>,
+    /// The tick that syncs what this event has changed, if it was asked for. Absent for a tick, and if none follows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_tick: Option<TickView>,
     /// The result of the module's `save` after the event: a script's fields.
     pub saved: Option<Value>,
 }
@@ -123,4 +130,115 @@ pub struct SeatView {
     pub seat: Seat,
     pub player: String,
     pub name: String,
+}
+
+/// The synced state after a later event.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct TickView {
+    pub event: u64,
+    pub state: Value,
+}
+
+/// Selects events of a recording. An event must pass all filters.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+pub struct SearchRequest {
+    /// The `recording` of an earlier answer.
+    pub recording: Option<String>,
+    /// The event at which the search begins.
+    pub from: Option<u64>,
+    /// In place of `from`: a match time. The search begins at the last event up to it.
+    pub at: Option<u64>,
+    /// Whether it goes towards the start.
+    #[serde(default)]
+    pub backwards: bool,
+    pub limit: Option<u32>,
+    /// A part of the input's JSON, or a whole kind or outcome, in any case.
+    pub text: Option<String>,
+    /// Kinds of events, separated by commas.
+    pub kinds: Option<String>,
+    pub seat: Option<Seat>,
+    /// Leaves out ticks and paced inputs, unless they have failed.
+    #[serde(default)]
+    pub skip_steps: bool,
+}
+
+/// The events that a search has found, in its direction.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct SearchView {
+    pub recording: String,
+    pub events: Vec<EventSummary>,
+    /// The `from` that continues the search; null at the recording's end. A page may be empty and have one.
+    pub next: Option<u64>,
+}
+
+/// Selects the recording of an outline.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+pub struct OutlineRequest {
+    /// The `recording` of an earlier answer.
+    pub recording: Option<String>,
+}
+
+/// A recording at a glance.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct OutlineView {
+    pub recording: String,
+    /// Its first and its last match time.
+    pub start: u64,
+    pub end: u64,
+    /// The players and bots whose views a clip can have.
+    pub players: Vec<CastView>,
+    /// The number of events of each kind.
+    pub kinds: BTreeMap<String, u64>,
+    /// In order, and the first 1,000 of each kind at most.
+    pub landmarks: Vec<LandmarkView>,
+    /// The number of landmarks of each kind, with those that are left out.
+    pub landmark_counts: BTreeMap<String, u64>,
+}
+
+/// A player or a bot of a recording.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct CastView {
+    #[serde(flatten)]
+    pub seat: SeatView,
+    #[schemars(with = "String")]
+    pub role: Role,
+}
+
+/// An event that is worth a mark on the bar.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct LandmarkView {
+    pub event: u64,
+    pub at_ms: u64,
+    /// `join`, `failure`, `upgrade`, `owner` for a move or a take-over, `gap`, or `mark` for one of the match's own.
+    pub kind: String,
+    pub text: String,
+}
+
+/// Selects a clip, as `replay.read` of the client protocol does.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+pub struct ClipRequest {
+    /// The `recording` of an earlier answer.
+    pub recording: Option<String>,
+    /// The seat whose view is wanted. Default: the audience's, which 0 also means.
+    pub seat: Option<Seat>,
+    /// The match time at which it begins. Default: the recording's start.
+    pub from: Option<u64>,
+    /// The match time up to which it should reach. Default: `from`.
+    pub until: Option<u64>,
+    /// That of the clip which ended at `from`.
+    pub cursor: Option<String>,
+}
+
+/// A part of a recording, as a client plays it.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct ClipView {
+    /// The cues, in base64.
+    pub data: String,
+    /// The match time up to which it reaches.
+    pub until: u64,
+    pub cursor: String,
+    /// The recording's last match time.
+    pub end: u64,
+    /// Whether the match still runs.
+    pub running: bool,
 }

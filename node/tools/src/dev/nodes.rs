@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use parking_lot::Mutex;
+use rookery_admin::pages::frame::PROJECT_PAGE;
 use rookery_base::log::LogFormat;
 use rookery_config::{Config, Sources};
 use tempfile::TempDir;
@@ -36,6 +37,8 @@ const EMPTY: &str = "rookery.toml";
 pub(super) struct Nodes {
     pub(super) ports: Vec<Ports>,
     config: Mutex<Option<PathBuf>>,
+    /// The URL of the page for timelines.
+    page: Option<String>,
     secret: String,
     log: Log,
     reports: mpsc::Sender<Report>,
@@ -48,6 +51,7 @@ impl Nodes {
     pub(super) fn start(
         ports: Vec<Ports>,
         config: Option<PathBuf>,
+        page: Option<String>,
         level: String,
         board: SharedBoard,
     ) -> anyhow::Result<(Self, mpsc::Receiver<Report>)> {
@@ -60,6 +64,7 @@ impl Nodes {
         let nodes = Self {
             ports,
             config: Mutex::new(config),
+            page,
             secret: secret::fresh(),
             log: Log {
                 level: format!("{level},trouble=debug"),
@@ -82,6 +87,7 @@ impl Nodes {
         // This process compiles the engine before it publishes, so no node has to.
         let engines = engines_dir().and_then(|dir| dir.into_os_string().into_string().ok());
         environment.extend(engines.map(|dir| ("ROOKERY_NODE__ENGINES_DIR", dir)));
+        environment.extend(self.page.clone().map(|url| (PROJECT_PAGE, url)));
         environment.extend(LIMITS.map(|(key, value)| (key, value.to_owned())));
         environment
     }

@@ -78,6 +78,14 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
     );
     let web = TcpListener::bind((Ipv4Addr::LOCALHOST, web_port)).await;
     let web = web.with_context(|| format!("port {web_port} is taken; choose another first port with --port"))?;
+    // Only a tunnel needs to know this port, so another will do. A page's own server may start later.
+    let is_any = port == 0 || options.page.as_ref().is_some_and(|page| page.is_at(port + 4));
+    let framed = match TcpListener::bind((Ipv4Addr::LOCALHOST, if is_any { 0 } else { port + 4 })).await {
+        Ok(listener) => listener,
+        Err(_) => TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?,
+    };
+    let start = options.page.as_ref().map_or("/", OutsidePage::start);
+    let framed_url = (!matches!(page, Page::None)).then_some(format!("http://{}{start}", framed.local_addr()?));
     let ports = match port {
         0 => Ports::any(options.nodes)?,
         first => (0..options.nodes).map(|index| Ports::of(first, index)).collect(),
@@ -99,8 +107,14 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
     );
     let config = options.config.or_else(|| settings.file());
     let board = SharedBoard::default();
-    let (nodes, reports) = Nodes::start(ports, config, options.log_level, Arc::clone(&board))?;
+    let (nodes, reports) = Nodes::start(ports, config, framed_url, options.log_level, Arc::clone(&board))?;
     let nodes = Arc::new(nodes);
+    let frame_routes = view::frame_routes(
+        Arc::clone(&board),
+        Arc::clone(&nodes),
+        options.page.clone(),
+        bundled.clone(),
+    );
     let routes = view::routes(Arc::clone(&board), Arc::clone(&nodes), options.page, bundled)?;
     let builder = Builder::new(sources, page, Arc::clone(&nodes), Arc::clone(&board))?;
     let announce = async || {
@@ -126,6 +140,7 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
         _ = stop.next() => Ok(()),
         ended = nodes.supervise(reports) => ended,
         ended = axum::serve(web, routes) => ended.context("the web server ended"),
+        ended = axum::serve(framed, frame_routes) => ended.context("the web server of timelines ended"),
         ended = watch(builder, settings, &nodes, &board, announce) => ended,
     };
     nodes.end().await;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use axum::extract::{Path, Query, Request, State};
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, HOST, ORIGIN};
+use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, ORIGIN};
 use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
@@ -14,6 +14,7 @@ use rookery_admin::ops::state::StateRequest;
 use rookery_admin::ops::view::MatchView;
 use rookery_admin::pages::fallback::{is_under, opens_page};
 use rookery_admin::pages::folder::content_type;
+use rookery_admin::pages::frame;
 use rookery_protocol::MatchId;
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
@@ -52,6 +53,8 @@ const IMPORTS: [(&str, &str); 4] = [
 /// Lets the view give a page a network and a storage of its own, before the page's scripts run.
 const HOOK: &str = "<script>parent.rookeryAdopt?.(window)</script>";
 
+type Change = fn(&[u8]) -> Vec<u8>;
+
 #[derive(Clone)]
 struct Parts {
     board: SharedBoard,
@@ -84,15 +87,7 @@ pub(super) fn routes(
         };
         routes = routes.route(&path, get(move || async move { file(name, text.into_bytes()) }));
     }
-    routes = match (outside.clone(), bundled) {
-        (Some(page), _) => {
-            routes.fallback(async move |request: Request| page.forward_or_start(request, with_hook).await)
-        }
-        (None, Some(page)) => routes.fallback(async move |request: Request| page.answer(request, with_hook).await),
-        (None, None) => routes
-            .route("/", get(|parts, headers| page(parts, Path(INDEX.into()), headers)))
-            .route("/{*path}", get(page)),
-    };
+    routes = routes.merge(page_routes(outside.clone(), bundled, with_hook));
     let ops = (std::net::Ipv4Addr::LOCALHOST, nodes.ports[0].ops).into();
     Ok(routes
         .route("/v1/ws", any(to_node))
@@ -106,6 +101,40 @@ pub(super) fn routes(
         .layer(middleware::from_fn(only_own_pages))
         .with_state(Parts { board, nodes, outside })
         .merge(rookery_admin::pages::console::link("/dev/console", ops)))
+}
+
+/// The page alone, for the frame of a timeline. Its origin has no way to the nodes or to the view's buttons.
+pub(super) fn frame_routes(
+    board: SharedBoard,
+    nodes: Arc<Nodes>,
+    outside: Option<OutsidePage>,
+    bundled: Option<BundledPage>,
+) -> Router {
+    let confine = async |answer: Response| ([(CONTENT_SECURITY_POLICY, frame::POLICY)], answer);
+    page_routes(outside.clone(), bundled, <[u8]>::to_vec)
+        // An outside server may pass these on to a node.
+        .route("/v1/{*call}", any(StatusCode::NOT_FOUND))
+        .layer(middleware::map_response(confine))
+        .layer(middleware::from_fn(only_own_pages))
+        .with_state(Parts { board, nodes, outside })
+}
+
+/// Documents pass through `change`.
+fn page_routes(outside: Option<OutsidePage>, bundled: Option<BundledPage>, change: Change) -> Router<Parts> {
+    let routes = Router::new();
+    match (outside, bundled) {
+        (Some(page), _) => routes.fallback(async move |request: Request| page.forward_or_start(request, change).await),
+        (None, Some(page)) => routes.fallback(async move |request: Request| page.answer(request, change).await),
+        (None, None) => routes
+            .route(
+                "/",
+                get(move |parts, headers| page(parts, Path(INDEX.into()), headers, change)),
+            )
+            .route(
+                "/{*path}",
+                get(move |parts, path, headers| page(parts, path, headers, change)),
+            ),
+    }
 }
 
 /// Other sites in the author's browser may neither press the buttons nor, under a name of theirs, read the sources.
@@ -140,7 +169,7 @@ async fn to_node(State(parts): State<Parts>, request: Request) -> Response {
 }
 
 /// A path of a single-page app gets `index.html`, as from a node with `node.page_fallback`.
-async fn page(State(parts): State<Parts>, Path(path): Path<String>, headers: HeaderMap) -> Response {
+async fn page(State(parts): State<Parts>, Path(path): Path<String>, headers: HeaderMap, change: Change) -> Response {
     let site = parts.board.lock().site.clone();
     let read = |path: &str| Some((path.to_owned(), block_in_place(|| site.as_ref()?.read(path))?));
     let has_fallback = opens_page(&path, &headers) && !is_under(&path, "dev");
@@ -149,7 +178,7 @@ async fn page(State(parts): State<Parts>, Path(path): Path<String>, headers: Hea
         .or_else(index)
         .or_else(|| has_fallback.then(|| read(INDEX))?)
     {
-        Some((path, html)) if path.ends_with(".html") => file(&path, with_hook(&html)),
+        Some((path, html)) if path.ends_with(".html") => file(&path, change(&html)),
         Some((path, bytes)) => file(&path, bytes),
         None => (
             StatusCode::NOT_FOUND,
@@ -159,13 +188,8 @@ async fn page(State(parts): State<Parts>, Path(path): Path<String>, headers: Hea
     }
 }
 
-/// Puts the hook before all else of a document but its doctype, without which a browser would lay it out differently.
 fn with_hook(html: &[u8]) -> Vec<u8> {
-    let doctype = html.windows(9).position(|word| word.eq_ignore_ascii_case(b"<!doctype"));
-    let end = doctype.and_then(|at| Some(at + html[at..].iter().position(|byte| *byte == b'>')? + 1));
-    let mark = if html.starts_with("\u{feff}".as_bytes()) { 3 } else { 0 };
-    let (before, after) = html.split_at(end.unwrap_or(mark));
-    [before, HOOK.as_bytes(), after].concat()
+    frame::with_script(html, HOOK)
 }
 
 fn file(name: &str, bytes: Vec<u8>) -> Response {
