@@ -389,18 +389,6 @@ export interface Region {
   nodes: string[];
 }
 
-/** A player and their seat. */
-export interface PlayerInfo {
-  /** The seat: a small number that is never reused within the match. */
-  seat: number;
-  /** The player's id, or `bot:<seat>` for a bot. */
-  player: string;
-  /** The display name. */
-  name: string;
-  /** The seat's role. */
-  role: "player" | "spectator" | "bot";
-}
-
 /** A moment that a match has marked. */
 export interface Mark {
   /** The match time. */

@@ -22,7 +22,7 @@ function plain(value: unknown, codec: "json" | "binary"): unknown {
 
 test("both encodings of every golden message are the same message", () => {
   for (const { name, json, msgpack } of golden()) {
-    const isBinary = name.endsWith("_binary") || name === "match_data_key" || json.type.endsWith(".clip");
+    const isBinary = name.endsWith("_binary") || name === "match_data_key";
     const codec = isBinary ? "binary" : "json";
     const fromText = plain(readFrame(JSON.stringify(json)), codec);
     assert.deepEqual(plain(readFrame(new Uint8Array(msgpack)), codec), fromText, name);

@@ -100,7 +100,7 @@ pub struct Operator {
 impl Operator {
     pub fn new(parts: OperatorParts) -> Self {
         let replays = Arc::clone(parts.services.watching.replays());
-        let timelines = Timelines::new(Arc::clone(&parts.matches), parts.context.store().clone(), replays);
+        let timelines = Timelines::new(Arc::clone(&parts.matches), parts.context.store().clone()).with_replays(replays);
         let (context, store) = (&parts.context, parts.context.store());
         let tokens = Tokens::new(store.clone());
         let audit = Audit::new(store.clone(), context.shared_metrics(), context.local().name.as_str());

@@ -64,7 +64,7 @@ pub struct Timelines {
     matches: Arc<Matches>,
     store: Store,
     shelf: Shelf,
-    replays: Arc<Replays>,
+    replays: Option<Arc<Replays>>,
     replaying: Arc<Semaphore>,
     /// The turn of requests that only read the journal. They do not wait for a replay.
     reading: Arc<Semaphore>,
@@ -87,12 +87,18 @@ struct Replay {
 
 #[boxed]
 impl Timelines {
-    pub fn new(matches: Arc<Matches>, store: Store, replays: Arc<Replays>) -> Self {
+    /// Gives the timelines their pictures.
+    pub(crate) fn with_replays(self, replays: Arc<Replays>) -> Self {
+        let replays = Some(replays);
+        Self { replays, ..self }
+    }
+
+    pub fn new(matches: Arc<Matches>, store: Store) -> Self {
         Self {
             matches,
             shelf: Shelf::new(store.clone()),
             store,
-            replays,
+            replays: None,
             replaying: Arc::new(Semaphore::new(1)),
             reading: Arc::new(Semaphore::new(1)),
         }
@@ -254,7 +260,9 @@ impl Timelines {
             until: request.until.unwrap_or(from).clamp(from, end),
             cursor: request.cursor,
         };
-        let clip = self.replays.clip(&row, &kept.whole, wanted).await?;
+        let no_clips = || Refusal::new(ErrorCode::Unavailable, "no clips are made here");
+        let replays = self.replays.as_ref().ok_or_else(no_clips)?;
+        let clip = replays.clip(&row, &kept.whole, wanted).await?;
         Ok(ClipView {
             data: BASE64_STANDARD.encode(clip.data),
             until: clip.until,

@@ -44,7 +44,7 @@ pub(super) struct Dev {
     /// Open no browser. None is opened without a terminal, or for a component alone.
     #[arg(long)]
     no_open: bool,
-    /// Where players connect; peers' port is this + 1, operators' this + 2 and a project's page this + 3. 0 takes any that are free.
+    /// Where players connect; peers' port is this + 1, operators' this + 2, a project's page this + 3 and + 4. 0 takes any that are free.
     #[arg(long, default_value_t = 7700, value_parser = clap::value_parser!(u16).range(..=64_000))]
     port: u16,
     /// More configuration, such as a world.

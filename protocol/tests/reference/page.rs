@@ -121,7 +121,7 @@ impl Reference {
         while !objects.is_empty() {
             let name = objects.remove(0);
             // `match.joined` has players too, and comes first.
-            if told.contains(&name) {
+            if told.contains(&name) || name == "PlayerInfo" && family != ["match"] {
                 continue;
             }
             let object = &self.objects[&name];

@@ -25,6 +25,9 @@ const FIRST_PIECE_RETRY_MS: u64 = 300;
 
 const ABSENT: &str = "it was not recorded, or is deleted (matches.recordings_for, matches.recordings_total)";
 
+/// Decoding the pieces of a long match takes long enough for live ones to feel it.
+const DECODING_NICE: i32 = 10;
+
 /// What was read of the store. The next reading goes on from it.
 #[derive(Debug, Clone, Default)]
 pub struct Stored {
@@ -174,7 +177,13 @@ async fn read_store(matches: &Matches, row: &MatchRow, stored: &mut Stored) -> R
         stored.read = last.number;
         // A piece that this version cannot read leaves a gap.
         let piece = |row: StoredPiece| Piece::read(Recording::decode(&row.piece).ok()?, row.epoch).ok();
-        let read = tokio::task::spawn_blocking(move || page.into_iter().filter_map(piece).collect::<Vec<_>>());
+        let (reply, read) = tokio::sync::oneshot::channel();
+        // A thread of its own, since a priority cannot be raised again.
+        let decoding = std::thread::Builder::new().name("replays".into()).spawn(move || {
+            let _ = rookery_platform::process::lower_thread_priority(DECODING_NICE);
+            let _ = reply.send(page.into_iter().filter_map(piece).collect::<Vec<_>>());
+        });
+        decoding.map_err(|_| lost())?;
         stored.pieces.extend(read.await.map_err(|_| lost())?);
     }
     Ok(())

@@ -14,6 +14,9 @@ use crate::{Fenced, Store, StoreError};
 /// Later than any real time.
 pub(super) const KEPT: u64 = 1 << 52;
 
+const IS_KEPT: Sql =
+    Sql::both("select id from matches where id = $1 and epoch = $2 and kept_for = $3 and ended_at is null");
+
 const KEEP_ROW: Sql = Sql::both("update matches set kept_for = $3 where id = $1 and epoch = $2 and ended_at is null");
 
 const KEEP: Sql = Sql::both(
@@ -43,6 +46,14 @@ impl Store {
     ) -> Result<Result<(), Fenced>, StoreError> {
         let for_ms = for_ms.min(KEPT);
         self.write("append_recordings", async |transaction| {
+            // A match may ask with every tick, and all recordings need the total.
+            if transaction
+                .row(&IS_KEPT, args![id.to_string(), epoch, for_ms])
+                .await?
+                .is_some()
+            {
+                return Ok(Ok(()));
+            }
             // With the total locked, no piece is added by a transaction that has read the row before.
             add_to_total(transaction, 0).await?;
             if transaction

@@ -110,12 +110,12 @@ impl Projector {
             let reel = self.reels.get(film, first, at_ms)?;
             let (mut stage, mut cameras) = (Stage::new(link_of(film.match_id), reel.roster.head.clone()), Vec::new());
             camera::play(&reel.scene, &mut stage, &mut []).map_err(unplayable)?;
-            if view != AUDIENCE
-                && stage
-                    .state
-                    .as_ref()
-                    .is_some_and(|(replica, _)| replica.schema().has_areas())
-            {
+            // The base of a new instance has no state yet.
+            let schema = film
+                .modules
+                .get(&chapters[first].digest())
+                .and_then(|module| module.schema());
+            if view != AUDIENCE && schema.is_some_and(|schema| schema.has_areas()) {
                 cameras = vec![Camera::new(view, &mut stage), Camera::widest(view, &mut stage)];
             }
             let mut playhead = Playhead {

@@ -775,7 +775,7 @@ fn both_encodings_say_the_same() {
     for (name, id, message) in messages() {
         let [json, msgpack] = BOTH.map(|encoding| {
             let mut tree = Tree::read(encoding, &message.encode(id, encoding)).unwrap();
-            let codec = if name.contains("binary") || name.ends_with("_clip") || name == "match_data_key" {
+            let codec = if name.contains("binary") || name == "match_data_key" {
                 PayloadCodec::Binary
             } else {
                 PayloadCodec::Json

@@ -54,9 +54,9 @@ pub(super) fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
         ("watch_linked", Some(1), watch(WatchMessage::Linked { link })),
         ("watch_joined", Some(2), joined(1, Some(vec![1, 3]))),
         ("watch_joined_all", Some(2), joined(0, None)),
-        ("watch_clip", None, watch(clip)),
+        ("watch_clip_binary", None, watch(clip)),
         ("watch_left", Some(3), watch(WatchMessage::Left { link })),
         ("replay_opened", Some(4), replay(opened)),
-        ("replay_clip", Some(5), replay(part)),
+        ("replay_clip_binary", Some(5), replay(part)),
     ]
 }
