@@ -214,8 +214,19 @@ impl Config {
         rules.and_then(|rules| rules.namespace.as_deref()).unwrap_or(module)
     }
 
-    /// Whether this match of a module is recorded whole. None if the operator leaves that to the module.
-    pub fn records(&self, module: &str, match_id: MatchId) -> Option<bool> {
+    /// Whether the configuration has this match of a module recorded whole.
+    pub fn records(&self, module: &str, match_id: MatchId) -> bool {
+        self.selects_for_recording(module, match_id) == Some(true)
+    }
+
+    /// Whether the configuration has any match recorded whole.
+    pub fn records_any(&self) -> bool {
+        let own = self.modules.by_name.values().filter_map(|rules| rules.record);
+        own.chain(self.matches.record).any(|share| share != RecordShare::FAILED)
+    }
+
+    /// As [`Config::records`]; none if the operator leaves that to the module.
+    pub fn selects_for_recording(&self, module: &str, match_id: MatchId) -> Option<bool> {
         let own = self.modules.by_name.get(module).and_then(|rules| rules.record);
         Some(own.or(self.matches.record)?.includes(match_id))
     }

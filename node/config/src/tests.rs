@@ -593,14 +593,18 @@ fn what_is_printed_reads_back_as_the_same_configuration() {
 #[test]
 fn a_share_includes_that_many_matches_and_a_module_overrides_the_default() {
     let mut config = Config::default();
-    assert_eq!(config.records("other", rookery_protocol::MatchId::from_u128(1)), None);
+    assert!(!config.records_any());
+    assert_eq!(
+        config.selects_for_recording("other", rookery_protocol::MatchId::from_u128(1)),
+        None
+    );
     config.matches.record = Some(RecordShare::ALL);
     for (module, share) in [("tenth", "10%"), ("none", "failed")] {
         config.modules.by_name.entry(module.into()).or_default().record = share.parse().ok();
     }
     let count = |module| {
         let ids = (0..10_000).map(|random| rookery_protocol::MatchId::from_parts(7, random));
-        ids.filter(|id| config.records(module, *id).unwrap()).count()
+        ids.filter(|id| config.records(module, *id)).count()
     };
     assert_eq!((count("other"), count("none")), (10_000, 0));
     assert!((990..=1_010).contains(&count("tenth")));

@@ -139,7 +139,7 @@ pub async fn read_stored(
 /// None if the match ought to be recorded, or its version cannot be looked up.
 async fn why_unrecorded(matches: &Matches, row: &MatchRow) -> Option<String> {
     let (config, module) = (matches.context.config(), &row.module);
-    if let Some(is_selected) = config.records(module, row.id) {
+    if let Some(is_selected) = config.selects_for_recording(module, row.id) {
         return (!is_selected).then(|| format!("modules.{module}.record or matches.record leaves it out"));
     }
     let reference = format!("{module}@{}", row.digest);

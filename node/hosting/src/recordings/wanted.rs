@@ -10,7 +10,7 @@ const GATE: &str = "replay";
 
 /// Whether a match is recorded while it runs this version.
 pub(crate) fn is_recorded(config: &Config, manifest: &Manifest, match_id: MatchId) -> bool {
-    let selected = config.records(&manifest.name, match_id);
+    let selected = config.selects_for_recording(&manifest.name, match_id);
     selected.unwrap_or_else(|| manifest.has_gate(GATE))
 }
 
@@ -18,7 +18,7 @@ pub(crate) fn is_recorded(config: &Config, manifest: &Manifest, match_id: MatchI
 pub fn guess(matches: &Matches) -> impl Fn(&str, MatchId) -> bool {
     let gated = matches.modules.compiled_with_gate(GATE);
     move |module: &str, match_id| {
-        let selected = matches.context.config().records(module, match_id);
+        let selected = matches.context.config().selects_for_recording(module, match_id);
         selected.unwrap_or_else(|| gated.iter().any(|name| name == module))
     }
 }
