@@ -83,7 +83,17 @@ impl Store {
 
     /// Some pieces after this number, in the order in which they were written. One may come twice, if a write was repeated.
     pub async fn read_recording_pieces(&self, id: MatchId, after: u64) -> Result<Vec<StoredPiece>, StoreError> {
-        let args = args![id.to_string(), after, PIECES_AT_ONCE];
+        self.read_recording_page(id, after, PIECES_AT_ONCE.into()).await
+    }
+
+    /// The same, with no more than `count` pieces.
+    pub async fn read_recording_page(
+        &self,
+        id: MatchId,
+        after: u64,
+        count: u64,
+    ) -> Result<Vec<StoredPiece>, StoreError> {
+        let args = args![id.to_string(), after, count.clamp(1, PIECES_AT_ONCE.into())];
         let work = Box::pin(self.inner.database.large_rows(&READ_PIECES, args));
         let piece = |row: &Row| {
             Ok(StoredPiece {

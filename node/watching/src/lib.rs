@@ -61,12 +61,7 @@ impl Watching {
             replays: Arc::new(Replays::new(context, matches)),
             shelf: Arc::new(Shelf::new()),
             passes: Passes::default(),
-            replaying: Places::new(Sizes {
-                all: 256,
-                ordinary: 256,
-                players: 256,
-                each: 1,
-            }),
+            replaying: Places::new(Sizes::shared(256, 1)),
         })
     }
 

@@ -95,7 +95,7 @@ impl Watching {
         let row = link::find(hub, target).await?;
         let recorded = self.shelf.get(hub, row.id, Some(&row)).await?;
         let (row, link, running) = (&recorded.row, link::link_of(row.id), recorded.row.status.is_live());
-        let mut roster = self.replays.roster(row, &recorded.whole).await?;
+        let mut roster = recorded.roster(&self.replays).await?;
         let cast = recorded.cast.iter().chain(&roster.players);
         let cast: BTreeMap<_, _> = cast.map(|member| (member.seat, member.clone())).collect();
         roster.players = cast.into_values().collect();

@@ -25,7 +25,7 @@ use rookery_store::MatchRow;
 use tokio::sync::oneshot;
 
 use self::projector::Projector;
-use self::reels::{Film, KEPT_FOR};
+use self::reels::{Film, KEPT_FOR, unplayable};
 use crate::background::{Background, busy};
 use crate::stage::end_of;
 
@@ -68,12 +68,7 @@ impl Replays {
         Self {
             context: Arc::clone(context),
             matches: Arc::clone(matches),
-            turn: Places::new(Sizes {
-                all: 1,
-                ordinary: 1,
-                players: 1,
-                each: 1,
-            }),
+            turn: Places::new(Sizes::shared(1, 1)),
             thread: Background::default(),
         }
     }
@@ -93,8 +88,12 @@ impl Replays {
 
     /// The roster after the recording's last event.
     pub(crate) async fn roster(&self, row: &MatchRow, whole: &Arc<WholeRecording>) -> Result<Roster, Refusal> {
-        if let Some(part) = whole.last_part() {
-            return Ok(part.roster(true));
+        if whole.has_end() {
+            let whole = Arc::clone(whole);
+            let roster = move || whole.last_part().map(|part| part.roster(true));
+            return self
+                .in_turn(move |_| roster().ok_or_else(|| unplayable("its last state cannot be read")))
+                .await;
         }
         let film = self.film(row, whole, u64::MAX, u64::MAX).await?;
         self.in_turn(move |projector| projector.reels.roster(&film)).await

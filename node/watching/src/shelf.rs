@@ -14,14 +14,16 @@ use rookery_hosting::recordings::whole::WholeRecording;
 use rookery_protocol::MatchId;
 use rookery_protocol::client::PlayerInfo;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::audience::Roster;
 use rookery_session::hub::Hub;
 use rookery_store::MatchRow;
 
-use crate::{gate, link};
+use crate::{Replays, gate, link};
 
 pub(crate) const GATE: &str = "replay";
 
 const FRESH_FOR: Duration = Duration::from_secs(1);
+const OPENED_EVERY: Duration = Duration::from_millis(2);
 const KEPT_FOR: Duration = Duration::from_secs(120);
 const BYTES_MAX: usize = 256 << 20;
 
@@ -35,6 +37,8 @@ pub(crate) struct Recorded {
     pub(crate) cast: Vec<PlayerInfo>,
     /// 0 once the match is over.
     pub(crate) delay_ms: u64,
+    /// That after the last event, once somebody has asked.
+    roster: Arc<tokio::sync::Mutex<Option<Roster>>>,
     stored: Stored,
     read: Instant,
     /// The match time was at least this at this instant, had it never paused.
@@ -70,6 +74,16 @@ impl Recorded {
                 Err(refusal.with("retry_ms", (first_ms + self.delay_ms).saturating_sub(now_ms)))
             }
         }
+    }
+
+    pub(crate) async fn roster(&self, replays: &Replays) -> Result<Roster, Refusal> {
+        let mut known = self.roster.lock().await;
+        let Some(roster) = known.clone() else {
+            return Ok(known.insert(replays.roster(&self.row, &self.whole).await?).clone());
+        };
+        // All who have waited for the recording go to the gate next. If they went at once, players' sockets would wait.
+        tokio::time::sleep(OPENED_EVERY).await;
+        Ok(roster)
     }
 
     /// Whether events are missing that will never come.
@@ -111,6 +125,7 @@ impl Recorded {
             cast: whole.cast(),
             whole: Arc::new(whole),
             delay_ms,
+            roster: unchanged.map(|before| Arc::clone(&before.roster)).unwrap_or_default(),
             stored,
             read,
             clock: unchanged.map_or((last_ms, read), |before| before.clock),
@@ -123,12 +138,7 @@ impl Shelf {
     pub(crate) fn new() -> Self {
         Self {
             slots: Mutex::default(),
-            loading: Places::new(Sizes {
-                all: 2,
-                ordinary: 2,
-                players: 2,
-                each: 1,
-            }),
+            loading: Places::new(Sizes::shared(2, 1)),
         }
     }
 

@@ -23,7 +23,7 @@ const CHAPTER_US_PER_BASE_BYTE: u64 = 8;
 const SOUGHT_DISCOUNT: u64 = 32;
 
 /// The match time of a chapter before the discount applies. Otherwise the bases of a heavy match would soon fill its recording.
-const SOUGHT_AFTER_MS: u64 = 10_000;
+const SOUGHT_AFTER_MS: u64 = 20_000;
 
 /// The records after which a chapter ends however quick they are, unless its base is larger.
 const CHAPTER_BYTES: usize = 1 << 20;

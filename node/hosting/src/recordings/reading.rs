@@ -25,6 +25,9 @@ const FIRST_PIECE_RETRY_MS: u64 = 300;
 
 const ABSENT: &str = "it was not recorded, or is deleted (matches.recordings_for, matches.recordings_total)";
 
+/// About how much one statement reads, and as much again for each millisecond to the database. Sockets wait while a page is copied.
+const PAGE_BYTES: u64 = 512 << 10;
+
 /// Decoding the pieces of a long match takes long enough for live ones to feel it.
 const DECODING_NICE: i32 = 10;
 
@@ -170,8 +173,12 @@ async fn read_store(matches: &Matches, row: &MatchRow, stored: &mut Stored) -> R
         *stored = Stored::default();
     }
     stored.recorded = recorded;
+    let page_bytes = PAGE_BYTES * (1 + store.distance().as_millis() as u64);
+    let count = recorded.map_or(0, |recorded| {
+        recorded.pieces.saturating_mul(page_bytes) / recorded.bytes.max(1)
+    });
     while stored.read < recorded.map_or(0, |recorded| recorded.pieces) {
-        let page = store.read_recording_pieces(row.id, stored.read).await;
+        let page = store.read_recording_page(row.id, stored.read, count).await;
         let page = page.map_err(|error| unavailable(&error))?;
         let Some(last) = page.last() else { break };
         stored.read = last.number;

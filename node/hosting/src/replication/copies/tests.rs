@@ -70,13 +70,13 @@ async fn a_replay_before_the_verdict_has_every_event_that_the_copy_has() {
     pair.tick();
     assert!(pair.copies.expect_take_over(&life("other")).is_empty());
     let outdated = pair.copies.expect_take_over(&life("owner"));
-    replay(outdated.clone(), &Capacity::new(0), 0, |_| false).await;
+    replay(outdated.clone(), &Capacity::new(0), 0, |_, _| false).await;
     assert!(pair.copies.expect_take_over(&life("owner")).is_empty(), "it is there");
 
     pair.tick();
     assert!(outdated[0].upgrade().is_none());
     let replays = pair.copies.expect_take_over(&life("owner"));
-    replay(replays.clone(), &Capacity::new(0), 0, |_| false).await;
+    replay(replays.clone(), &Capacity::new(0), 0, |_, _| false).await;
     let (rebuilt, _room) = replays[0].upgrade().unwrap().take().unwrap();
     assert_eq!(rebuilt.part().event_no(), pair.room.game().part().event_no());
 }
@@ -87,7 +87,7 @@ async fn a_replay_does_not_begin_after_the_take_over_and_goes_without_one() {
     let replays = pair.copies.expect_take_over(&life("owner"));
     let take = || replays[0].upgrade().map(|replay| replay.take().is_some());
     assert_eq!(take(), Some(false));
-    replay(replays.clone(), &Capacity::new(0), 0, |_| false).await;
+    replay(replays.clone(), &Capacity::new(0), 0, |_, _| false).await;
     assert_eq!(take(), Some(false));
 
     for (now_ms, is_kept) in [(AHEAD_FOR_MS - 1, true), (AHEAD_FOR_MS, false)] {
