@@ -2,7 +2,10 @@
 
 import { type Context, type FunctionContext, type Manifest, type Player, Refusal, type Seat, type Setup, t } from "rookery";
 
-/** The tests replace it. `Second` has another schema, `Delayed` has a delay, and `Stateless` has no synced state and little grace. */
+/**
+ * The tests replace it. `Second` has another schema, `Delayed` has a delay, and `Unwatched` has one but no gate `watch`. `Stateless` has
+ * no synced state and little grace.
+ */
 const EDITION: string = "First";
 
 /** No distance between whole positions is exactly this, or 1.1 times this. */
@@ -41,12 +44,14 @@ function gate(ctx: FunctionContext, { match, players, data, ...rest }: Asked): u
   throw new Refusal(JSON.stringify({ ...rest, seats, hasId: match === data.describe, edition: EDITION }));
 }
 
-export const gates = { watch: gate, replay: gate };
+export const gates = EDITION === "Unwatched" ? { replay: gate } : { watch: gate, replay: gate };
 
 interface Input {
   /** Is published last, and so tells that the rest has arrived. */
   round: number;
   act: "deal" | "fail" | "leak" | "mark" | "count" | "pay" | "shout" | "bot" | "finish";
+  /** The match that the sender is transferred to. */
+  to?: string;
 }
 
 export default class Parlour {
@@ -58,7 +63,7 @@ export default class Parlour {
     comeBack: true,
     graceMs: EDITION === "Stateless" ? 100 : 600_000,
     tickHz: EDITION === "Stateless" ? 0 : 30,
-    ...(EDITION === "Delayed" ? { watchDelayMs: 4_000 } : {}),
+    ...(EDITION === "Delayed" || EDITION === "Unwatched" ? { watchDelayMs: 4_000 } : {}),
   };
   static schema = EDITION === "Stateless" ? undefined : State;
 
@@ -108,7 +113,8 @@ export default class Parlour {
     }
   }
 
-  message(ctx: Context, seat: Seat, { round, act }: Input): void {
+  message(ctx: Context, seat: Seat, { round, act, to }: Input): void {
+    if (to) ctx.mail.transfer(round, seat, to, null);
     if (act === "deal") this.deal(ctx, seat, round);
     if (act === "leak") this.state.board = `secret-seat${seat}-${round}`;
     if (act === "mark") ctx.mark(`<round ${round}>`);

@@ -1,6 +1,6 @@
 //! Who may watch and replay which view, and what a link gives away. Matches run on the first node, and viewers are on the second.
 
-use rookery_tests::harness::{Encoding, TestCluster, eventually};
+use rookery_tests::harness::{Client, Encoding, TestCluster, eventually};
 use serde_json::{Value, json};
 
 use super::film::number;
@@ -19,6 +19,7 @@ async fn a_viewer_gets_only_what_the_gates_and_the_rules_allow() {
         Box::pin(without_a_gate_nobody_may(&cluster)),
         Box::pin(the_gate_chooses_the_views(&cluster)),
         Box::pin(players_get_only_their_own_seats(&cluster)),
+        Box::pin(a_transferred_player_who_has_left_gets_only_their_own_seat(&cluster)),
         Box::pin(an_invited_player_gets_no_other_view(&cluster)),
         Box::pin(a_viewer_who_takes_a_seat_loses_the_other_views(&cluster)),
         Box::pin(a_password_guards_the_views(&cluster)),
@@ -175,6 +176,34 @@ async fn players_get_only_their_own_seats(cluster: &TestCluster) {
         [1]
     );
     assert_eq!(asked(&mut ben, "replay.open", &room).await["running"], false);
+}
+
+async fn a_transferred_player_who_has_left_gets_only_their_own_seat(cluster: &TestCluster) {
+    let (room, [mut ana, _ben, mut eve]) = dealt(cluster).await;
+    ana.play(&room, "bot").await;
+    let lobby = Room::open(cluster, 0, json!({})).await;
+    let mut cat = Person::new(cluster, 1).await;
+    let traveller = cluster.node(1).client_address();
+    let traveller = Client::open_with(
+        traveller,
+        Encoding::Json,
+        json!({"token": cat.account.access_token, "state": 1}),
+    )
+    .await;
+    traveller.ask("match.join", json!({"match": lobby.id})).await.unwrap();
+    traveller.send(&lobby.id, 1, json!({"round": 1, "to": room.id})).await;
+    ana.sees("the arrival", |film| film.last().players.contains_key(&4))
+        .await;
+    cat.must("match.join", &room.id, json!({})).await;
+    cat.play(&room, "deal").await;
+    cat.must("match.leave", &room.id, json!({})).await;
+    ana.play(&room, "deal").await;
+    let end = number(&eve.open_until(&room, ana.film.end()).await["end"]);
+
+    let opened = cat.must("replay.open", &room.link, any_seat(0)).await;
+    assert_eq!((number(&opened["seat"]), seats_of(&opened)), (4, vec![4]));
+    cat.is_refused("replay.read", &room.link, all_of(1), "forbidden").await;
+    assert!(cat.replay(&room, 4, &[0, end]).await.secrets().contains("seat4"));
 }
 
 async fn an_invited_player_gets_no_other_view(cluster: &TestCluster) {

@@ -36,15 +36,26 @@ async fn a_running_match_is_never_shown_ahead_of_its_delay() {
         the_first_watcher_does_not_wait(&cluster),
     );
 
+    publish(&cluster, Edition::Unwatched).await;
+    eventually("the newest version is asked", async || {
+        asked(&mut eve, "replay.open", &newer).await["edition"] == "Unwatched"
+    })
+    .await;
+    let unwatched = Room::open(&cluster, 1, json!({})).await;
+    eve.is_refused("watch.join", &unwatched.link, json!({}), "forbidden")
+        .await;
+
     publish(&cluster, Edition::Second).await;
     eventually("the newest version is asked", async || {
         asked(&mut eve, "replay.open", &newer).await["edition"] == "Second"
     })
     .await;
-    assert_eq!(
-        eve.must("watch.join", &newer.link, json!({})).await["delay_ms"],
-        DELAY_MS
-    );
+    for room in [&newer, &unwatched] {
+        assert_eq!(
+            eve.must("watch.join", &room.link, json!({})).await["delay_ms"],
+            DELAY_MS
+        );
+    }
 }
 
 async fn a_round_is_held_back(cluster: &TestCluster, room: &Room, first: Person) {

@@ -19,6 +19,7 @@ pub(super) enum Edition {
     First,
     Second,
     Delayed,
+    Unwatched,
     Stateless,
 }
 
