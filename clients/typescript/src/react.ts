@@ -9,12 +9,12 @@ import type { LinkState } from "./session.js";
 import { type Start, useWork } from "./use_work.js";
 
 /** What `useMatch` returns. Both fields are undefined while the join is under way. */
-export interface MatchResult<T extends MatchTypes> {
-  match: Match<T> | undefined;
+export interface MatchResult<T extends MatchTypes, M extends Match<T> = Match<T>> {
+  match: M | undefined;
   error: Error | undefined;
 }
 
-type Join<T extends MatchTypes> = (signal: AbortSignal) => Promise<Match<T>>;
+type Join<T extends MatchTypes, M = Match<T>> = (signal: AbortSignal) => Promise<M & Match<T>>;
 
 const JOINING = { match: undefined, error: undefined };
 
@@ -23,8 +23,12 @@ const JOINING = { match: undefined, error: undefined };
  * joins again when `deps` change, and joins again when the player signs in anew. With `null` it joins nothing. The match's events wait
  * until the component's effects have run. Fast Refresh keeps the seat.
  */
-export function useMatch<T extends MatchTypes>(game: Rookery, join: Join<T> | null, deps: DependencyList): MatchResult<T> {
-  return useWork<MatchResult<T>>(JOINING, join && seating(game, join), [game, join === null, ...deps]);
+export function useMatch<T extends MatchTypes, M extends Match<T> = Match<T>>(
+  game: Rookery,
+  join: Join<T, M> | null,
+  deps: DependencyList,
+): MatchResult<T, M> {
+  return useWork<MatchResult<T>>(JOINING, join && seating<T>(game, join), [game, join === null, ...deps]) as MatchResult<T, M>;
 }
 
 /** Holds a seat, and takes a new one after a sign-in. */

@@ -85,3 +85,8 @@ test("useMatch joins as the next player when the session ends under its join", a
   browser.cluster.lag = () => 1;
   assert.equal(await table.settle(() => void game.login("Zoe", "correct horse")), "a");
 });
+
+/** The compiler checks that `useMatch` keeps a viewer's type. */
+export function useReplay(game: Rookery): number | undefined {
+  return hooks.useMatch(game, (signal) => game.replay("link", { signal }), []).match?.time;
+}

@@ -103,7 +103,7 @@ test("a replay tells each message once through a reconnect, outlives its end, an
 });
 
 test("the end and the marks of a running match grow, and playing waits for them", async () => {
-  const { cinema, clock, replay } = await replaying(Object.assign(new Cinema(), { running: true }));
+  const { cinema, clock, replay, drawn } = await replaying(Object.assign(new Cinema(), { running: true }));
   Object.assign(cinema, { end: 21_000, marks: [...cinema.marks, { at: 20_500, text: "again" }] });
   await clock.pass(31_000);
   assert.deepEqual([replay.end, replay.marks.length], [21_000, 2]);
@@ -112,6 +112,9 @@ test("the end and the marks of a running match grow, and playing waits for them"
   await clock.pass(3000);
   assert.deepEqual([replay.time, replay.isPlaying, replay.isLoading], [21_000, true, true]);
   assert.ok(cinema.asked.length < 10);
+  cinema.end = 21_500;
+  await clock.pass(3000);
+  assert.equal(drawn(), 21_500, "the newest frame is drawn");
   Object.assign(cinema, { end: 22_000, running: false });
   await clock.pass(3000);
   assert.deepEqual([replay.time, replay.isPlaying, replay.isRunning], [22_000, false, false]);
@@ -205,6 +208,11 @@ for (const way of ["quick", "join", "queue", "enter"] as const) {
     post({ type: "control", seat: 9 });
     await cinema.clock.pass(100);
     assert.deepEqual(told.at(-1), { rookery: "timeline", type: "failed", message: "no" });
+    post({ type: "control", isPlaying: true, speed: 8 });
+    await cinema.clock.pass(300);
+    post({ type: "control", isPlaying: false });
+    await cinema.clock.pass(100);
+    assert.equal(synced.at() && synced.shownTime, told.at(-1)?.at, "a pause shows the time that it tells");
     post({ type: "control", at: 16_000, seat: 1, speed: 4, isPlaying: true });
     await cinema.clock.pass(1200);
     assert.deepEqual(told.at(-1), { rookery: "timeline", type: "time", at: 20_000, isPlaying: false });

@@ -89,7 +89,7 @@ export class Playhead {
 
   /** Returns the match time to draw. It is far enough behind the clock to have a frame on either side, and goes back only by a seek. */
   shown(now: number, tickMs: number): number {
-    const behindMs = this.isAtEnd ? 0 : 1.5 * tickMs + STEP_MS * this.speed;
+    const behindMs = !this.#seek && this.#position >= this.end ? 0 : 1.5 * tickMs + STEP_MS * this.speed;
     this.#shown = Math.max(this.#shown, this.#positionAt(now) - behindMs);
     return this.#shown;
   }

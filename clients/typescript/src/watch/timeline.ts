@@ -51,6 +51,8 @@ function open(host: Host, signal: AbortSignal | undefined): Promise<Replay> {
 
 async function control(replay: Replay, { at, seat, speed, isPlaying }: Message): Promise<void> {
   if (speed != null) replay.speed = speed;
+  // The picture is a little behind the clock while it plays. In a pause it must be that of the event beside it.
+  if (isPlaying === false && replay.isPlaying) at ??= replay.time;
   const seeks = [at != null && replay.seek(at), seat != null && replay.view(seat)];
   if (isPlaying != null) replay[isPlaying ? "play" : "pause"]();
   await Promise.all(seeks);

@@ -69,7 +69,8 @@ class Picture {
     }
     if (this.#isSeekDue && atMs !== undefined) {
       this.#isSeekDue = false;
-      if (atMs !== this.atMs) this.control({ at: atMs });
+      // A page that was refused a view has kept its old one.
+      if (atMs !== this.atMs) this.control({ at: atMs, seat });
     }
     if (seat !== this.seat) this.control({ seat });
   }

@@ -7,8 +7,10 @@ import { element, showLink } from "./page.ts";
 
 const query = new URLSearchParams(location.search);
 
+/** Shows the message for five seconds, unless another one replaces it. */
 function showError({ message }: Error): void {
-  Object.assign(element("link"), { textContent: message, hidden: false });
+  const banner = Object.assign(element("link"), { textContent: message, hidden: false });
+  setTimeout(() => (banner.hidden ||= banner.textContent === message), 5000);
 }
 
 /** Watches or replays the match that the page's address names. Without one, it plays. */

@@ -1,8 +1,7 @@
 // What is around the game: signing in, and the lines above and below the field.
 
 import { type Match, type MatchTypes, Rookery } from "@rookery/client";
-// This adds `game.watch` and `game.replay`, and lets the timeline of `rookery dev` show recordings in this page.
-import "@rookery/client/watch";
+// This import also adds `game.watch` and `game.replay`, and lets the timeline of `rookery dev` show recordings in this page.
 import { isInTimeline } from "@rookery/client/watch";
 import { server } from "rookery/game";
 

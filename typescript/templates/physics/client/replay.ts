@@ -6,7 +6,7 @@ import { isInTimeline, type Replay } from "@rookery/client/watch";
 import type { Seen } from "rookery";
 import type { Types } from "rookery/game";
 import { State } from "../shared/state.ts";
-import { element, showStatus } from "./page.ts";
+import { element } from "./page.ts";
 
 const BEFORE_MS = 3000;
 const AFTER_MS = 500;
@@ -43,7 +43,7 @@ async function start(game: Rookery, match: Match<Types>, seenMs: number): Promis
   const replay = await game.replay<Types>(match, { at: seenMs - BEFORE_MS, paused: true });
   goal = { replay, synced: await sync(replay, State) };
   const goalMs = Math.max(seenMs, replay.marks.at(-1)?.at ?? 0);
-  if (replay.isPartial && replay.end < goalMs - BEFORE_MS) throw new Error("The recording does not have this goal.");
+  if (replay.isPartial && replay.end < goalMs - BEFORE_MS) throw new Error("the recording does not have this goal");
   await replay.seek(goalMs - BEFORE_MS);
   replay.on("progress", (time) => (time > goalMs + AFTER_MS || (replay.isPartial && time === replay.end)) && stop());
   replay.on("ended", () => stop());
@@ -55,8 +55,7 @@ async function start(game: Rookery, match: Match<Types>, seenMs: number): Promis
 }
 
 function stop(error?: Error): void {
-  if (error) showStatus(error.message);
   goal?.replay.leave();
   goal = undefined;
-  button.textContent = "Replay the last goal";
+  button.textContent = error ? `No replay: ${error.message}` : "Replay the last goal";
 }
