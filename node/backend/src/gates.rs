@@ -40,12 +40,6 @@ pub enum Seats {
     Only(Vec<Seat>),
 }
 
-/// The refusal for a viewer of a module that has not opted in.
-pub fn lacks_gate(module: &str, gate: &str) -> Refusal {
-    let message = format!("nobody may {gate} matches of {module}: the module has no gate `{gate}`");
-    Refusal::new(ErrorCode::Forbidden, message)
-}
-
 #[boxed]
 impl Backend {
     /// Whether sign-ins, names and chat have gates.
@@ -121,7 +115,7 @@ impl Backend {
         self.ask("name", player, json!({ "name": name, "of": of })).await
     }
 
-    /// Asks the gate `watch` or `replay`, and returns the object that it has answered with, if any. A module without it shows nothing.
+    /// Asks the gate `watch` or `replay`, and returns the object that it has answered with, if any. A module without it refuses.
     ///
     /// # Errors
     /// As [`Backend::gate_chat`].
@@ -132,12 +126,8 @@ impl Backend {
         gate: &str,
         data: JsonText,
     ) -> Result<Option<Viewing>, Refusal> {
-        let call = self.call_of_gate(module, gate, Some(Player::of(session)), data).await?;
-        verdict_of(
-            module,
-            gate,
-            self.call(call.ok_or_else(|| lacks_gate(module, gate))?).await,
-        )
+        let call = gate_call(module, gate, Some(Player::of(session)), data);
+        verdict_of(module, gate, self.call(call).await)
     }
 
     async fn ask(self: &Arc<Self>, gate: &str, player: Option<Player>, data: impl Serialize) -> Result<(), Refusal> {
@@ -200,14 +190,19 @@ impl Backend {
     ) -> Result<Option<Call>, Refusal> {
         let published = self.matches.modules().resolve(module).await;
         let published = published.map_err(|refusal| broken(module, gate, &refusal))?;
-        Ok(Declared::of(&published.manifest).has(Kind::Gate, gate).then(|| Call {
-            module: module.to_owned(),
-            function: gate.to_owned(),
-            caller: Caller::Gate(player),
-            data: JsonText::new(&json_of(&data)),
-            key: None,
-            is_fresh: false,
-        }))
+        let has_gate = Declared::of(&published.manifest).has(Kind::Gate, gate);
+        Ok(has_gate.then(|| gate_call(module, gate, player, data)))
+    }
+}
+
+fn gate_call(module: &str, gate: &str, player: Option<Player>, data: impl Serialize) -> Call {
+    Call {
+        module: module.to_owned(),
+        function: gate.to_owned(),
+        caller: Caller::Gate(player),
+        data: JsonText::new(&json_of(&data)),
+        key: None,
+        is_fresh: false,
     }
 }
 

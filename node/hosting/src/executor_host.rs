@@ -26,7 +26,7 @@ use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::TrapKind;
 use rookery_runtime::matches::machine::{Failure, LogLevel};
 use rookery_runtime::matches::recording::MatchCapture;
-use rookery_runtime::wasm::Manifest;
+use rookery_runtime::wasm::Module;
 use rookery_store::{Cas, Commit, Committed, FinalStatus, Finish, Rejection, Save, StoreError};
 use tokio::sync::mpsc;
 
@@ -274,8 +274,8 @@ impl Callbacks for ExecutorHost {
         }
     }
 
-    fn is_recorded(&self, manifest: &Manifest, match_id: MatchId) -> bool {
-        recordings::wanted::is_recorded(self.parts.context.config(), manifest, match_id)
+    fn is_recorded(&self, module: &Module, match_id: MatchId) -> bool {
+        recordings::wanted::is_recorded(self.parts.context.config(), module, match_id)
     }
 
     fn taped(&self, taped: Taped) {

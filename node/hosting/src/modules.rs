@@ -575,12 +575,12 @@ impl Modules {
         ready.map(|(digest, _)| *digest).collect()
     }
 
-    /// The names of the components in memory that have this gate.
-    pub(crate) fn compiled_with_gate(&self, gate: &str) -> Vec<String> {
+    /// The names of the components in memory that have the gate `replay`.
+    pub(crate) fn compiled_with_replays(&self) -> Vec<String> {
         let compiled = self.compiled();
-        let manifests = compiled.values().filter_map(|cell| Some(cell.get()?.manifest()));
-        let gated = manifests.filter(|manifest| manifest.has_gate(gate));
-        gated.map(|manifest| manifest.name.clone()).collect()
+        let modules = compiled.values().filter_map(|cell| cell.get());
+        let gated = modules.filter(|module| module.has_replay_gate());
+        gated.map(|module| module.manifest().name.clone()).collect()
     }
 
     fn is_compiled(&self, digest: &Digest) -> bool {

@@ -175,7 +175,7 @@ impl Matches {
                 &image.into_snapshot(),
                 journal.iter().map(|batch| &batch.records),
                 &versions,
-                &|manifest, id| crate::recordings::wanted::is_recorded(context.config(), manifest, id),
+                &|module, id| crate::recordings::wanted::is_recorded(context.config(), module, id),
             );
             reservation.settle();
             match rebuilt {

@@ -387,8 +387,8 @@ impl Replicator {
             let replays = self.with_copies(|copies| copies.expect_take_over(&owner));
             let context = Arc::clone(&self.parts.context);
             let (capacity, owned) = (&self.parts.capacity, self.parts.executor.owned());
-            ahead::replay(replays, capacity, owned, move |manifest, id| {
-                crate::recordings::wanted::is_recorded(context.config(), manifest, id)
+            ahead::replay(replays, capacity, owned, move |module, id| {
+                crate::recordings::wanted::is_recorded(context.config(), module, id)
             })
             .await;
         }

@@ -32,9 +32,6 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 /// The shows without watchers that one player may have begun. A show comes before the gate, which needs its roster.
 const UNWATCHED_MAX: usize = 8;
 
-/// What all shows together may hold back.
-const HELD_BYTES_MAX: usize = 1 << 30;
-
 const PASS: Duration = Duration::from_millis(EVERY_MS_MIN);
 
 #[derive(Default)]
@@ -108,7 +105,7 @@ fn run(inbox: &Receiver<Box<Command>>, count: impl Fn(i64)) {
             }
         }
         let now_ms = shows.ms_at(Instant::now());
-        let held_bytes_max = feed::HELD_BYTES_MAX.min(HELD_BYTES_MAX / shows.by_match.len().max(1));
+        let held_bytes_max = feed::share_of(shows.by_match.values().map(|show| show.feed.held_bytes));
         shows.by_match.retain(|_, show| {
             show.feed.held_bytes_max = held_bytes_max;
             show.wake(now_ms)

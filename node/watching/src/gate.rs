@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rookery_backend::Backend;
-use rookery_backend::gates::{Seats, lacks_gate};
+use rookery_backend::gates::Seats;
 use rookery_protocol::MatchId;
 use rookery_protocol::client::{JsonText, Payload, PayloadCodec, PlayerInfo};
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -32,11 +32,15 @@ struct Asked<'a> {
 
 /// Returns the delay of the module's newest version, or refuses if that lacks the gate.
 pub(crate) async fn newest_delay_ms(hub: &Hub, row: &MatchRow, gate: &str) -> Result<u64, Refusal> {
-    let manifest = hub.matches().modules().resolve(&row.module).await?.manifest;
-    match manifest.has_gate(gate) {
-        true => Ok(manifest.watch_delay_ms()),
-        false => Err(lacks_gate(&row.module, gate)),
+    let manifest = hub.matches().modules().resolve_newest(&row.module).await?.manifest;
+    if !manifest.has_gate(gate) {
+        let message = format!(
+            "nobody may {gate} matches of {}: the module has no gate `{gate}`",
+            row.module
+        );
+        return Err(Refusal::new(ErrorCode::Forbidden, message));
     }
+    Ok(manifest.watch_delay_ms())
 }
 
 pub(crate) async fn ask(

@@ -28,6 +28,9 @@ const SECTION_BYTES_MAX: usize = 2 << 20;
 /// A frame takes no further beat beyond this size. Players' frames wait behind it.
 const FRAME_BYTES: usize = 512 << 10;
 
+/// A gateway that is further behind than one frame gets the next after this time. So the log does not crowd out players' frames.
+const CATCH_UP_EVERY_MS: u64 = 100;
+
 #[derive(Debug, Default)]
 pub struct Broadcast {
     delay_ms: u64,
@@ -52,6 +55,7 @@ struct Gateway {
     watchers: u32,
     until_ms: u64,
     sent: u64,
+    paused_until_ms: u64,
     is_roster_due: bool,
 }
 
@@ -72,8 +76,9 @@ impl Section {
 
 impl Broadcast {
     pub fn set_delay(&mut self, delay_ms: u64) {
-        self.delay_ms = delay_ms;
-        self.renew_rosters();
+        if std::mem::replace(&mut self.delay_ms, delay_ms) != delay_ms {
+            self.renew_rosters();
+        }
     }
 
     /// Whether it needs the match's beats.
@@ -128,6 +133,7 @@ impl Broadcast {
             watchers: asked.watchers,
             until_ms: now_ms + SUBSCRIBED_FOR_MS,
             sent: sent.filter(|_| !asked.has_gap).unwrap_or(asked.last),
+            paused_until_ms: 0,
             is_roster_due: true,
         });
     }
@@ -158,7 +164,12 @@ impl Broadcast {
                 ..roster()
             })
         });
+        let last = self.log.back().map_or(0, Section::last);
         for gateway in &mut self.gateways {
+            // After the end the clock stands still.
+            if self.now_ms < gateway.paused_until_ms && last != u64::MAX && !gateway.is_roster_due {
+                continue;
+            }
             let (prev, beats) = beats_after(&self.log, gateway.sent);
             let roster = roster.clone().filter(|_| std::mem::take(&mut gateway.is_roster_due));
             if beats.is_empty() && roster.is_none() {
@@ -166,6 +177,11 @@ impl Broadcast {
             }
             gateway.sent = beats.last().map_or(gateway.sent, |beat| beat.place);
             let now_ms = self.now_ms;
+            gateway.paused_until_ms = if gateway.sent < last {
+                now_ms + CATCH_UP_EVERY_MS
+            } else {
+                0
+            };
             let frame = DownFrame {
                 target,
                 stream: STREAM,

@@ -76,6 +76,9 @@ pub enum Event {
         /// The module of the match that they left. Nodes of 0.2.0 ignore it, and would call the guest without it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         module: Option<String>,
+        /// The next seat, for those who read a recording without replaying it. Nodes of 0.3.0 neither write nor need it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        seat: Option<Seat>,
     },
     /// A player whose transfer was refused returns and gets the next seat. The match logic cannot refuse.
     Return {

@@ -12,7 +12,7 @@ use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::machine::{Failure, LogLevel};
 use rookery_runtime::matches::recording::MatchCapture;
 use rookery_runtime::matches::tape::TapePiece;
-use rookery_runtime::wasm::{Image, Manifest};
+use rookery_runtime::wasm::{Image, Module};
 use rookery_store::Save;
 
 use crate::primary::PrimaryIo;
@@ -78,7 +78,7 @@ pub trait Callbacks: Send + Sync + 'static {
     /// The match failed for good: its recording is kept for the author of the module.
     fn keep_recording(&self, match_id: MatchId, taken: MatchCapture);
     /// Whether a match that comes to this node, or to this version, is recorded whole.
-    fn is_recorded(&self, _manifest: &Manifest, _match_id: MatchId) -> bool {
+    fn is_recorded(&self, _module: &Module, _match_id: MatchId) -> bool {
         false
     }
     /// The next pieces of a whole recording. More come on [`Executor::order_tape`](super::Executor::order_tape), with each snapshot

@@ -34,6 +34,8 @@ impl Room {
 
     pub(super) fn subscribe(&mut self, now_ms: u64, from: &NodeLife, asked: Subscription) {
         let broadcast = &mut self.audience.get_or_insert_default().broadcast;
+        // The newest version's gate also opens a match whose own version has none.
+        broadcast.set_delay(self.game.module().manifest().watch_delay_ms());
         broadcast.subscribe(now_ms, from, asked, || self.game.part().scene());
     }
 

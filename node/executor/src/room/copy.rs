@@ -18,7 +18,7 @@ use rookery_runtime::matches::history::History;
 use rookery_runtime::matches::journal::{JournalError, Records};
 use rookery_runtime::matches::machine::{Applied, Diverged, Divergence, Failure, Match};
 use rookery_runtime::matches::part::{DecodeError, HostPart};
-use rookery_runtime::wasm::{Image, ImageError, Manifest, Module};
+use rookery_runtime::wasm::{Image, ImageError, Module};
 
 use super::failed_inputs::FailedInputs;
 use super::gateways::STREAMS_MAX;
@@ -152,7 +152,7 @@ impl Rebuilt {
         snapshot: &'a Snapshot,
         since: impl IntoIterator<Item = &'a Changes>,
         modules: &BTreeMap<Digest, Module>,
-        is_recorded: &dyn Fn(&Manifest, MatchId) -> bool,
+        is_recorded: &dyn Fn(&Module, MatchId) -> bool,
     ) -> Result<Self, RebuildError> {
         let room = snapshot.since.room.clone().ok_or(RebuildError::Module)?;
         let module_of = |room: &RoomState| modules.get(&room.digest).ok_or(RebuildError::Module);
@@ -167,7 +167,7 @@ impl Rebuilt {
             streams: Vec::new(),
             failed_inputs: FailedInputs::default(),
         };
-        if is_recorded(rebuilt.game.module().manifest(), rebuilt.part().start().match_id) {
+        if is_recorded(rebuilt.game.module(), rebuilt.part().start().match_id) {
             rebuilt.game.begin_tape();
         }
         let mut applied = Applied::default();

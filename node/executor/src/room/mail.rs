@@ -284,6 +284,7 @@ impl Room {
                             stamp,
                             traveller,
                             module,
+                            seat: Some(self.game.part().next_seat()),
                         },
                         out,
                     );

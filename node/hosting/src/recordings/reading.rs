@@ -147,8 +147,7 @@ async fn why_unrecorded(matches: &Matches, row: &MatchRow) -> Option<String> {
     }
     let reference = format!("{module}@{}", row.digest);
     let version = matches.modules.resolve_newest(&reference).await.ok()?;
-    let is_recorded = wanted::is_recorded(config, &version.manifest, row.id);
-    (!is_recorded).then(|| "its version of the module has no gate `replay`".into())
+    (!version.manifest.has_gate("replay")).then(|| "its version of the module has no gate `replay`".into())
 }
 
 fn too_large(bound: RecordingBound) -> String {

@@ -2,21 +2,19 @@
 
 use rookery_config::Config;
 use rookery_protocol::MatchId;
-use rookery_runtime::wasm::Manifest;
+use rookery_runtime::wasm::Module;
 
 use crate::matches::Matches;
 
-const GATE: &str = "replay";
-
 /// Whether a match is recorded while it runs this version.
-pub(crate) fn is_recorded(config: &Config, manifest: &Manifest, match_id: MatchId) -> bool {
-    let selected = config.selects_for_recording(&manifest.name, match_id);
-    selected.unwrap_or_else(|| manifest.has_gate(GATE))
+pub(crate) fn is_recorded(config: &Config, module: &Module, match_id: MatchId) -> bool {
+    let selected = config.selects_for_recording(&module.manifest().name, match_id);
+    selected.unwrap_or_else(|| module.has_replay_gate())
 }
 
 /// Tells which matches are likely to be recorded, by the versions that this node has compiled. It needs no store.
 pub fn guess(matches: &Matches) -> impl Fn(&str, MatchId) -> bool {
-    let gated = matches.modules.compiled_with_gate(GATE);
+    let gated = matches.modules.compiled_with_replays();
     move |module: &str, match_id| {
         let selected = matches.context.config().selects_for_recording(module, match_id);
         selected.unwrap_or_else(|| gated.iter().any(|name| name == module))

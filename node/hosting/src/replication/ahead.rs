@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use rookery_executor::room::Rebuilt;
 use rookery_protocol::MatchId;
 use rookery_protocol::peer::replication::Changes;
-use rookery_runtime::wasm::{Manifest, Module};
+use rookery_runtime::wasm::Module;
 
 use super::image::CopyImage;
 
@@ -51,7 +51,7 @@ impl ReplayAhead {
         }
     }
 
-    fn run(&self, capacity: &Capacity, owned: u64, is_recorded: &dyn Fn(&Manifest, MatchId) -> bool) {
+    fn run(&self, capacity: &Capacity, owned: u64, is_recorded: &dyn Fn(&Module, MatchId) -> bool) {
         let mut state = self.0.lock();
         if let State::Due {
             snapshot,
@@ -73,7 +73,7 @@ pub(super) async fn replay(
     replays: Vec<Weak<ReplayAhead>>,
     capacity: &Capacity,
     owned: u64,
-    is_recorded: impl Fn(&Manifest, MatchId) -> bool + Clone + Send + Sync + 'static,
+    is_recorded: impl Fn(&Module, MatchId) -> bool + Clone + Send + Sync + 'static,
 ) {
     let is_recorded = &is_recorded;
     let run = |replay: Weak<ReplayAhead>| async move {

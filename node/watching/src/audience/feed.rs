@@ -15,7 +15,10 @@ use rookery_protocol::peer::{DownFrame, Item, Over};
 /// The owner answers each subscription. After so long without a frame it is looked for.
 const SILENT_AFTER_MS: u64 = 2 * RENEWED_EVERY_MS;
 
-pub(super) const HELD_BYTES_MAX: usize = 64 << 20;
+const HELD_BYTES_MAX: usize = 64 << 20;
+
+/// Feeds that hold more than this together get equal shares of it.
+const SHARED_BYTES: usize = 1 << 30;
 
 pub(super) struct Feed {
     pub(super) owner: NodeLife,
@@ -28,7 +31,7 @@ pub(super) struct Feed {
     has_gap: bool,
     /// Each with the time of its event by this node's clock, or a later one.
     held: VecDeque<(i64, Arc<Beat>)>,
-    held_bytes: usize,
+    pub(super) held_bytes: usize,
     pub(super) held_bytes_max: usize,
     /// It takes no beats until a quarter of them has left.
     pub(super) is_full: bool,
@@ -37,6 +40,15 @@ pub(super) struct Feed {
     heard_at_ms: u64,
     /// The node that was asked does not have the match.
     is_astray: bool,
+}
+
+/// What each feed may hold back, given what all of them hold.
+pub(super) fn share_of(held_bytes: impl ExactSizeIterator<Item = usize>) -> usize {
+    let feeds = held_bytes.len();
+    match held_bytes.sum::<usize>() > SHARED_BYTES {
+        true => HELD_BYTES_MAX.min(SHARED_BYTES / feeds),
+        false => HELD_BYTES_MAX,
+    }
 }
 
 impl Feed {

@@ -216,7 +216,7 @@ impl Show {
             Arc::clone(&self.newest_delay_ms),
         );
         self.hub.context().spawn(async move {
-            if let Ok(newest) = modules.resolve(&module).await {
+            if let Ok(newest) = modules.resolve_newest(&module).await {
                 delay_ms.store(newest.manifest.watch_delay_ms(), Ordering::Relaxed);
             }
         });

@@ -118,6 +118,7 @@ fn every_event() -> Vec<Event> {
             stamp,
             traveller: traveller(),
             module: Some("zone".into()),
+            seat: Some(3),
         },
         Event::Return { traveller: traveller() },
         Event::Answer {

@@ -112,6 +112,7 @@ impl Match {
                 stamp,
                 traveller,
                 module,
+                seat: _,
             } => self.arrive(stamp, traveller, module.as_deref()),
             Event::Return { traveller } => self.take_back(traveller),
             Event::Addressed { effect, to } => match self.host().part.post(*effect, *to) {

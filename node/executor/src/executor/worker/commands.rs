@@ -543,7 +543,7 @@ impl Worker {
 
     /// Adds a room that is new on this node. Its match's clock continues from `now_ms`.
     fn add_new(&mut self, mut room: Room, now_ms: u64, metrics: ModuleMetrics) -> usize {
-        if self.callbacks.is_recorded(room.game().module().manifest(), room.id()) {
+        if self.callbacks.is_recorded(room.game().module(), room.id()) {
             room.begin_tape();
         }
         self.read_clock();

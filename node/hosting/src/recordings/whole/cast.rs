@@ -6,7 +6,7 @@ use rookery_runtime::matches::event::{Event, Outcome};
 use rookery_runtime::matches::journal::Recorded;
 use rookery_runtime::matches::part::HostPart;
 
-/// Those of one piece. No record names the seat of a bot or of a transferred player, so they are known from the next base.
+/// Those of one piece. No record names the seat of a bot, or of a player whose transfer has failed. Those are known from the next base.
 #[derive(Debug, Default)]
 pub(super) struct Cast {
     /// Each with an event and a time at which they had their seat.
@@ -23,14 +23,15 @@ impl Cast {
 
     pub(super) fn note(&mut self, recorded: &Recorded) {
         match &recorded.event {
-            Event::Join { seat, occupant, .. }
-                if recorded.outcome == Outcome::Applied && occupant.role == Role::Player =>
+            Event::Join { seat, .. } | Event::Arrive { seat: Some(seat), .. }
+                if recorded.outcome == Outcome::Applied
+                    && let Some((player, name, role @ Role::Player)) = recorded.event.joiner() =>
             {
                 let member = PlayerInfo {
                     seat: *seat,
-                    player: occupant.player.to_string(),
-                    name: occupant.name.clone(),
-                    role: occupant.role,
+                    player: player.to_string(),
+                    name: name.to_owned(),
+                    role,
                 };
                 self.members.push((recorded.no, recorded.at_ms, member));
                 self.joining = Some(*seat);

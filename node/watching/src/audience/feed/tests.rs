@@ -116,3 +116,31 @@ fn the_owners_log_gives_the_first_watcher_a_picture_and_mends_lost_frames() {
         assert!(matches!(scenes[..], [20_000..23_000]), "seed {seed}: {scenes:?}");
     }
 }
+
+#[test]
+fn a_long_log_is_sent_at_a_pace_and_whole() {
+    let (mut owner, mut feed) = (Broadcast::default(), Feed::new(0, node(1), 1));
+    owner.set_delay(60_000);
+    let mut large_at = Vec::new();
+    for place in 1..=400 {
+        let (now_ms, bytes) = (10 * place, if place <= 100 { 100_000 } else { 1 });
+        let step = Change::Step(vec![0; bytes].into());
+        owner.note(beat((place, now_ms), step), || scene((place, now_ms)));
+        if let Some(asked) = (place == 101).then(|| feed.ask(now_ms, 1)).flatten() {
+            owner.subscribe(now_ms, &node(0), asked, || unreachable!());
+        }
+        owner.flush((MatchId::from_u128(1), 1), roster, |_, frame| {
+            let before = feed.held_bytes;
+            feed.receive(now_ms, &node(1), frame);
+            large_at.extend((feed.held_bytes - before > 100_000).then_some(now_ms));
+        });
+    }
+    assert_eq!((feed.last, feed.held.len(), large_at.len()), (400, 400, 17));
+    assert!(large_at.is_sorted_by(|one, next| next - one == 100), "{large_at:?}");
+}
+
+#[test]
+fn feeds_that_hold_little_do_not_cut_the_share_of_another() {
+    assert_eq!(share_of([1 << 20; 512].into_iter()), 64 << 20);
+    assert_eq!(share_of([3 << 20; 512].into_iter()), 2 << 20);
+}

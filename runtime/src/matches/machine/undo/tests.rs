@@ -193,6 +193,7 @@ fn who_is_not_let_in_because_the_match_logic_failed_can_try_again_and_goes_back_
         stamp,
         traveller: traveller(b"!"),
         module: None,
+        seat: None,
     });
     assert!(matches!(stage.record().outcome, Outcome::Trapped(_)));
     let part = stage.game.part();
