@@ -112,6 +112,7 @@ test("the end and the marks of a running match grow, and playing waits for them"
   await clock.pass(3000);
   assert.deepEqual([replay.time, replay.isPlaying, replay.isLoading], [21_000, true, true]);
   assert.ok(cinema.asked.length < 10);
+  drawn();
   cinema.end = 21_500;
   await clock.pass(3000);
   assert.equal(drawn(), 21_500, "the newest frame is drawn");
