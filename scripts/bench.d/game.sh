@@ -48,7 +48,7 @@ make_template() {
 # start_nodes WHO SCENARIO: with the scenario's module.
 start_nodes() {
     local module shared_code
-    # The templates have the gate `replay`, but Colyseus records nothing.
+    # `arena` and `physics` have the gate `replay`, but Colyseus records nothing.
     local -x ROOKERY_MATCHES__RECORD=failed
     case $1.$2 in
         rust.rooms) module=tests/guests/wanderers/wanderers.wasm ;;

@@ -9,11 +9,8 @@ import { type Controls, Inputs, type Types } from "./shared/types.ts";
 const LAPS = 3;
 const COUNTDOWN_SECONDS = 3;
 
-/** Anyone may watch a race and replay it, from any seat. Without these nobody may. */
-export const gates = {
-  watch: () => ({ seats: "all" }),
-  replay: () => ({ seats: "all" }),
-} satisfies Gates;
+/** Anyone may watch a race, from any seat. Without this gate nobody may. */
+export const gates = { watch: () => ({ seats: "all" }) } satisfies Gates;
 
 export default class Race implements Match<Types> {
   static manifest: Manifest = {
