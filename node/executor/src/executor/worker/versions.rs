@@ -51,7 +51,7 @@ impl Worker {
         let (epoch, before) = (owned.room.epoch(), owned.room.game().module().digest());
         owned.frozen = Some(std::mem::take(&mut owned.deferred));
         owned.listing = None;
-        let is_recorded = self.callbacks.is_recorded(&module, owned.room.id());
+        let is_recorded = self.callbacks.is_recorded(module, owned.room.id());
         let upgraded = self.finish_and_step(slot, |room, now_ms, out| match how {
             Switch::Watched => room.upgrade(now_ms, module, out),
             Switch::Forced => room.upgrade(now_ms, module, out).map(|()| room.keep_version(now_ms)),
