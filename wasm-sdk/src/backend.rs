@@ -45,6 +45,7 @@
 //! ```
 
 mod answers;
+pub(crate) mod audience;
 pub(crate) mod base64;
 mod call;
 mod commit;
@@ -53,7 +54,7 @@ pub(crate) mod executor;
 pub(crate) mod json;
 mod numbered;
 mod requests;
-pub(crate) mod watching;
+mod watching;
 
 pub use answers::{
     Applied, BoardPage, Committed, Created, Failed, GroupRole, Listed, Ranked, Relation, RelationPage, RelationState,

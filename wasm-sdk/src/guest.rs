@@ -8,7 +8,7 @@ mod tables;
 
 use std::cell::{Cell, OnceCell, RefCell};
 
-use crate::backend::watching::{RECORDING_REQUEST, watchers_in};
+use crate::backend::audience::{RECORDING_REQUEST, watchers_in};
 use crate::context::{Context, Imports, Level, Place, take_cursor};
 use crate::inputs::Misfits;
 use crate::manifest::{Codec, Durability, Manifest};

@@ -48,6 +48,7 @@ mod budget;
 mod cluster;
 mod gate;
 mod link;
+mod notes;
 mod outputs;
 mod pace;
 mod recorder;
@@ -61,7 +62,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::backend::watching::watchers_in;
+use crate::backend::audience::watchers_in;
 use crate::backend::{Committed, decode};
 use crate::context::{Context, Level, take_cursor};
 use crate::matches::Match;

@@ -147,7 +147,7 @@ pub struct Room {
     /// Why the players cannot count on the commits that go with the end.
     last_commits: Option<rookery_protocol::client::LastCommits>,
     streams: Vec<Stream>,
-    audience: Option<Box<audience::Audience>>,
+    audience: Option<Box<audience::state::Audience>>,
     follow_ups: VecDeque<Event>,
     /// Events that came from outside before the match was released.
     before_release: Vec<Event>,

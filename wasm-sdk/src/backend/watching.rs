@@ -5,14 +5,12 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::audience::RECORDING_REQUEST;
 use super::call::Error;
 use super::declared::{Backend, Handler};
 use super::json::Object;
 use crate::context::{Context, Imports};
 use crate::types::{Role, Seat};
-
-/// The number of all requests about the recording. No answer to it reaches the match.
-pub(crate) const RECORDING_REQUEST: u32 = u32::from_be_bytes(*b"mark");
 
 /// The input of [`Backend::watch_gate`] and [`Backend::replay_gate`]. The viewer is [`Call::player`](super::Call::player).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
@@ -101,10 +99,4 @@ impl Context {
         let json = Object::op("keep_recording").with("days", &(days < u32::MAX).then_some(days));
         self.host.ask(RECORDING_REQUEST, &json.text());
     }
-}
-
-/// The number in the signal `audience`; none for another signal. It is read without serde, which a module may otherwise not contain.
-pub(crate) fn watchers_in(topic: &str, data: &str) -> Option<u32> {
-    let (_, rest) = (topic == "audience").then_some(data)?.split_once("\"watchers\":")?;
-    rest.split([',', '}']).next()?.trim().parse().ok()
 }

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, VecDeque};
 use rookery_rules::recording::{Note, dropped};
 
 use super::budget::{self, Meter, fail};
+use super::notes::Notes;
 use super::outputs::{Output, Request};
 use super::tables::Tables;
-use super::watching::Notes;
 use crate::context::{Imports, Level, Place, SCAN_AFTER};
 use crate::inputs::Misfits;
 use crate::manifest::{Codec, Manifest};

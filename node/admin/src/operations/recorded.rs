@@ -18,7 +18,8 @@ impl Operator {
 
     /// Adds their recordings to the views of live matches. These are shown without the store too.
     pub(super) async fn name_recordings(&self, views: &mut [MatchView]) {
-        let is_recorded = rookery_hosting::recordings::wanted::guess(&self.parts.matches);
+        let is_recorded =
+            rookery_hosting::recordings::wanted::guess(self.parts.context.config(), self.parts.matches.modules());
         let wanted = views.iter().filter(|view| is_recorded(&view.module, view.id));
         let ids: Vec<MatchId> = wanted.map(|view| view.id).collect();
         if let Ok(Ok(mut recorded)) = tokio::time::timeout(VIEW_TIMEOUT, self.recordings_of(&ids)).await {

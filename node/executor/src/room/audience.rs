@@ -1,24 +1,17 @@
-//! The room's part in an audience: it feeds the [`Broadcast`], and tells the match how many watch. Gateways decide who may. Pure.
+//! The room's part in an audience: it feeds the broadcast, and tells the match how many watch. Gateways decide who may. Pure.
 
 #![deny(clippy::disallowed_methods)]
+
+pub(super) mod state;
 
 use rookery_protocol::NodeLife;
 use rookery_protocol::peer::DownFrame;
 use rookery_protocol::peer::audience::{Beat, Subscription};
-use rookery_runtime::matches::broadcast::Broadcast;
 use rookery_runtime::matches::event::{Event, Topic};
 
 use super::{Room, RoomEffect};
 
 const TOLD_EVERY_MS: u64 = 2_000;
-
-#[derive(Default)]
-pub(super) struct Audience {
-    broadcast: Broadcast,
-    /// The number that the match knows; none if another owner or version was told last.
-    told: Option<u32>,
-    quiet_until_ms: u64,
-}
 
 impl Room {
     /// The room is new, or its match has another version.

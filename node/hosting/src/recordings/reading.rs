@@ -67,7 +67,7 @@ pub async fn read(matches: &Matches, row: &MatchRow, mut stored: Stored) -> Resu
         false => None,
     };
     read_store(matches, row, &mut stored).await?;
-    let is_wanted = wanted::guess(matches)(&row.module, row.id);
+    let is_wanted = wanted::guess(matches.context.config(), matches.modules())(&row.module, row.id);
     let with = |stored: &Stored, recent: Option<&Result<Arc<Piece>, Refusal>>| {
         WholeRecording::of(stored.pieces.iter().chain(recent.into_iter().flatten()).cloned())
     };

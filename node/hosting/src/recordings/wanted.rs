@@ -4,7 +4,7 @@ use rookery_config::Config;
 use rookery_protocol::MatchId;
 use rookery_runtime::wasm::Module;
 
-use crate::matches::Matches;
+use crate::modules::Modules;
 
 /// Whether a match is recorded while it runs this version.
 pub(crate) fn is_recorded(config: &Config, module: &Module, match_id: MatchId) -> bool {
@@ -13,10 +13,10 @@ pub(crate) fn is_recorded(config: &Config, module: &Module, match_id: MatchId) -
 }
 
 /// Tells which matches are likely to be recorded, by the versions that this node has compiled. It needs no store.
-pub fn guess(matches: &Matches) -> impl Fn(&str, MatchId) -> bool {
-    let gated = matches.modules.compiled_with_replays();
+pub fn guess(config: &Config, modules: &Modules) -> impl Fn(&str, MatchId) -> bool {
+    let gated = modules.compiled_with_replays();
     move |module: &str, match_id| {
-        let selected = matches.context.config().selects_for_recording(module, match_id);
+        let selected = config.selects_for_recording(module, match_id);
         selected.unwrap_or_else(|| gated.iter().any(|name| name == module))
     }
 }

@@ -1,0 +1,11 @@
+//! What a room keeps of its audience.
+
+use rookery_runtime::matches::broadcast::Broadcast;
+
+#[derive(Default)]
+pub(in crate::room) struct Audience {
+    pub(super) broadcast: Broadcast,
+    /// The number that the match knows; none if another owner or version was told last.
+    pub(super) told: Option<u32>,
+    pub(super) quiet_until_ms: u64,
+}
