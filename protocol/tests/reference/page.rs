@@ -98,7 +98,7 @@ impl Reference {
             let _ = writeln!(
                 table,
                 "| [{title}](#{}) | {requests} | {pushes} |",
-                title.to_lowercase()
+                title.to_lowercase().replace(' ', "-")
             );
         }
         table
