@@ -3,7 +3,7 @@
 use rookery_rules::op::Rejection;
 use rookery_rules::recording::{MARKS_MAX, Note, too_many_marks};
 
-/// What the match has said about its recording.
+/// A match's marks, and the days for which it keeps its recording.
 #[derive(Default)]
 pub(super) struct Notes {
     pub(super) marks: Vec<(u64, String)>,

@@ -1,4 +1,4 @@
-//! What a room keeps of its audience.
+//! The state of a room's audience: its broadcast, and the number that the match was told.
 
 use rookery_runtime::matches::broadcast::Broadcast;
 

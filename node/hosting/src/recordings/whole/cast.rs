@@ -6,7 +6,7 @@ use rookery_runtime::matches::event::{Event, Outcome};
 use rookery_runtime::matches::journal::Recorded;
 use rookery_runtime::matches::part::HostPart;
 
-/// Those of one piece. No record names the seat of a bot, or of a player whose transfer has failed. Those are known from the next base.
+/// The players and bots of one piece. The seat of a bot, or of a player whose transfer has failed, is known only from the next base.
 #[derive(Debug, Default)]
 pub(super) struct Cast {
     /// Each with an event and a time at which they had their seat.
