@@ -1,0 +1,103 @@
+extends RefCounted
+## JSON as the server means it. The engine's own reads every number as a float, writes `5.0` and rounds fractions,
+## leaves control characters unescaped, and writes values such as a `Vector2` as text.
+
+## The types that are written as a list.
+const LISTS: Array[int] = [
+	TYPE_ARRAY,
+	TYPE_PACKED_INT32_ARRAY,
+	TYPE_PACKED_INT64_ARRAY,
+	TYPE_PACKED_FLOAT32_ARRAY,
+	TYPE_PACKED_FLOAT64_ARRAY,
+	TYPE_PACKED_STRING_ARRAY,
+]
+const _SCALARS: Array[int] = [TYPE_NIL, TYPE_BOOL, TYPE_INT, TYPE_FLOAT, TYPE_STRING, TYPE_STRING_NAME]
+const _WHOLE_MAX := 9007199254740992.0
+# The server reads no deeper values. The limit also ends the walk through a value that contains itself.
+const _DEPTH_MAX := 128
+
+
+## Returns the value of a text, with whole numbers as `int`, or null if the text is not JSON.
+static func parse(text: String) -> Variant:
+	var json := JSON.new()
+	return _with_integers(json.data) if json.parse(text) == OK else null
+
+
+## Returns a value as text. Bytes become base64, and numbers that are not finite become null.
+static func write(value: Variant) -> String:
+	var parts := PackedStringArray()
+	match typeof(value):
+		TYPE_BOOL, TYPE_INT:
+			return str(value)
+		TYPE_FLOAT:
+			return _write_float(value)
+		TYPE_STRING, TYPE_STRING_NAME:
+			return _write_text(value)
+		TYPE_PACKED_BYTE_ARRAY:
+			return '"%s"' % (Marshalls.raw_to_base64(value) if value else "")
+		TYPE_DICTIONARY:
+			for key: Variant in value:
+				parts.append(_write_text(str(key)) + ":" + write(value[key]))
+			return "{" + ",".join(parts) + "}"
+		var type when type in LISTS:
+			for item: Variant in value:
+				parts.append(write(item))
+	return "[" + ",".join(parts) + "]" if typeof(value) in LISTS else "null"
+
+
+## Returns why a payload cannot be sent, or an empty text. Bytes may be the whole payload, but no part of one.
+static func objection(value: Variant, depth := 0) -> String:
+	var type := typeof(value)
+	if type in _SCALARS or (type == TYPE_PACKED_BYTE_ARRAY and depth == 0):
+		return ""
+	if type != TYPE_DICTIONARY and type not in LISTS:
+		return "a %s cannot be sent: use numbers, texts, booleans, arrays and dictionaries" % type_string(type)
+	if depth >= _DEPTH_MAX:
+		return "the value is nested too deeply, or contains itself"
+	for item: Variant in value.values() if type == TYPE_DICTIONARY else value:
+		var found := objection(item, depth + 1)
+		if found:
+			return found
+	return ""
+
+
+## Returns a copy of a payload, so that the game may change its own afterwards.
+static func copy(value: Variant) -> Variant:
+	if value is Dictionary or value is Array:
+		return value.duplicate(true)
+	return value.duplicate() if value is PackedByteArray or typeof(value) in LISTS else value
+
+
+## Returns whether a float stands for an integer.
+static func is_whole(number: float) -> bool:
+	return number == floorf(number) and absf(number) <= _WHOLE_MAX
+
+
+static func _with_integers(value: Variant) -> Variant:
+	if value is float:
+		if is_whole(value):
+			return int(value)
+	elif value is Dictionary:
+		for key: String in value:
+			value[key] = _with_integers(value[key])
+	elif value is Array:
+		for at: int in value.size():
+			value[at] = _with_integers(value[at])
+	return value
+
+
+static func _write_float(number: float) -> String:
+	if is_whole(number):
+		return str(int(number))
+	if not is_finite(number):
+		return "null"
+	# Godot 4.3 counts the digits of negative numbers wrongly.
+	return ("-" if number < 0.0 else "") + JSON.stringify(absf(number), "", false, true)
+
+
+static func _write_text(text: String) -> String:
+	var escaped := text.replace("\\", "\\\\").replace('"', '\\"')
+	if escaped.strip_escapes().length() != escaped.length():
+		for code in range(1, 32):
+			escaped = escaped.replace(String.chr(code), "\\u%04x" % code)
+	return '"' + escaped + '"'

@@ -1,0 +1,187 @@
+extends RefCounted
+## Which socket the session has, whether its other end lives, and when to try another one. It knows nothing of what
+## is said over the socket.
+
+## `WAITING` is the pause before an attempt. `CONNECTING` lasts until the session is open. During `RENEWING` the
+## driver fetches a new access token.
+enum Phase { STOPPED, WAITING, CONNECTING, RENEWING, OPEN }
+
+const Lookout := preload("lookout.gd")
+const Places := preload("places.gd")
+
+const _CONNECT_MS := 6000.0
+const _RENEW_MS := 20_000.0
+const _FIRST_RETRY_MS := 250.0
+const _LAST_RETRY_MS := 8000.0
+# A parked match plays on as soon as its node has started, so its players must not be much later.
+const _PARKED_RETRY_MS := 2000.0
+# A load balancer may still lead to the node that drains, so each address gets an attempt, and then so many more.
+const _SPARE_ATTEMPTS := 2
+const _PINGS_MAX := 3
+# After a pause of the game, two pings of this length tell whether the socket survived.
+const _PROBE_MS := 1500.0
+# A wake-up that is this late was held back by the system, and so was perhaps what the server said.
+const _LATE_MS := 1200.0
+
+var phase := Phase.STOPPED
+## The number of the current socket. What is heard of others is old.
+var socket := 0
+var places: Places
+var lookout: Lookout
+var is_open: bool:
+	get:
+		return phase == Phase.OPEN
+## Whether a node has drained and no other has taken the session: the server has stopped, and parked its matches.
+var is_parked: bool:
+	get:
+		return _attempts_left <= 0.0
+
+var _heartbeat_ms := 15_000.0
+var _due_at := INF
+var _last_socket := 0
+var _attempts := 0
+var _attempts_left := INF
+var _pings := 0
+var _every_ms := 0.0
+var _seed: int
+
+
+func _init(known: Places, jitter_seed: int) -> void:
+	places = known
+	lookout = Lookout.new(known)
+	_seed = jitter_seed & 0xffffffff
+
+
+## Notes that a node drains or stops.
+func drained() -> void:
+	_attempts_left = minf(_attempts_left, places.all().size() + _SPARE_ATTEMPTS)
+
+
+func next_wake(is_seated: bool) -> float:
+	return minf(_due_at, lookout.next_wake(is_seated))
+
+
+func start(now: float) -> void:
+	if phase == Phase.STOPPED:
+		_attempts = 0
+		_enter(Phase.WAITING, now)
+
+
+func stop() -> void:
+	_enter(Phase.STOPPED, INF)
+	socket = number()
+
+
+## Tries the same node again at once.
+func retry(now: float) -> void:
+	_enter(Phase.WAITING, now)
+
+
+## Returns the number of the socket that the driver opens now.
+func connecting(now: float) -> int:
+	_enter(Phase.CONNECTING, now + _CONNECT_MS)
+	socket = number()
+	return socket
+
+
+## Returns a number that no socket has had.
+func number() -> int:
+	_last_socket += 1
+	return _last_socket
+
+
+## Goes on with a socket that was opened beside the current one.
+func adopt(now: float, other: int, url: String) -> void:
+	places.prefer(url)
+	connecting(now)
+	socket = other
+
+
+func renewing(now: float) -> void:
+	_enter(Phase.RENEWING, now + _RENEW_MS)
+
+
+func opened(now: float, heartbeat_ms: float, nodes: Array) -> void:
+	places.learn(nodes, _chance())
+	_attempts = 0
+	_attempts_left = INF
+	_heartbeat_ms = heartbeat_ms
+	phase = Phase.OPEN
+	heard(now)
+
+
+func heard(now: float) -> void:
+	if is_open:
+		lookout.heard(now)
+		_pings = 0
+		_every_ms = _heartbeat_ms / 6.0
+		_due_at = now + _heartbeat_ms / 3.0
+
+
+## Notes that an answer is due, so that silence tells more than it does at rest.
+func asked(now: float) -> void:
+	lookout.asked(now)
+	if is_open and _pings == 0:
+		_due_at = minf(_due_at, now + _every_ms)
+
+
+## Gives the socket up. A session that was open is tried again where it was, and a failed attempt elsewhere.
+func lost(now: float, at_least_ms := 0.0) -> void:
+	var was_open := is_open
+	socket = number()
+	if not was_open:
+		places.next()
+		_attempts += 1
+		_attempts_left -= 1.0
+	# Each node is tried once before the pauses grow.
+	var rounds := floorf(float(_attempts) / places.all().size())
+	var pause := minf(_FIRST_RETRY_MS * pow(2.0, rounds), _PARKED_RETRY_MS if is_parked else _LAST_RETRY_MS)
+	_enter(Phase.WAITING, now + maxf(at_least_ms, pause * (_chance() if was_open else 0.5 + _chance() / 2.0)))
+
+
+## Finds out at once how things are, because the network may have changed or the game has slept.
+func hint(now: float) -> void:
+	if phase == Phase.WAITING:
+		_attempts = 0
+		_due_at = now
+	elif phase == Phase.CONNECTING:
+		_due_at = minf(_due_at, now + _CONNECT_MS / 2.0)
+	elif is_open:
+		_pings = maxi(_pings, _PINGS_MAX - 2)
+		_every_ms = _PROBE_MS
+		_due_at = now
+
+
+## Returns what is due: `connect`, `ping`, `move`, `dead` if nobody answers, or an empty text.
+func wake(now: float, is_seated: bool) -> String:
+	var early := lookout.wake(now, is_seated)
+	var duty := early if early == "move" else _due(now)
+	if not duty:
+		duty = early
+	if duty == "ping":
+		lookout.pinged(now, _chance())
+	return duty
+
+
+func _due(now: float) -> String:
+	if now < _due_at:
+		return ""
+	if phase == Phase.WAITING:
+		return "connect"
+	# Time alone proves nothing, since the game may have slept. After a late wake-up one more ping is sent.
+	if not is_open or _pings >= _PINGS_MAX + int(now > _due_at + _LATE_MS):
+		return "dead"
+	_pings += 1
+	_due_at = now + _every_ms
+	return "ping"
+
+
+func _enter(next: Phase, due_at: float) -> void:
+	lookout.stop()
+	phase = next
+	_due_at = due_at
+
+
+func _chance() -> float:
+	_seed = (_seed * 1664525 + 1013904223) & 0xffffffff
+	return _seed / 4294967296.0

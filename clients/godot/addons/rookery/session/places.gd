@@ -1,0 +1,145 @@
+extends RefCounted
+## Where the cluster's nodes take clients, and which of them is next. A place is an origin and a path, such as
+## `https://host/game`, to which `/v1/...` is appended.
+
+## Whether addresses that the server tells are used.
+var learns: bool
+var current: String:
+	get:
+		return _order[_at]
+
+var _first: String
+## The places are tried in this order, round and round.
+var _order: Array[String]
+var _at := 0
+## The nodes that have failed or gone away since a session was last opened, the latest at the end.
+var _failed: Array[String] = []
+
+
+## `url` is a result of `normalize`. It stays in the list for good, because it may be a load balancer's.
+func _init(url: String, learns_nodes := true) -> void:
+	learns = learns_nodes
+	_first = url
+	_order = [url]
+
+
+## Returns the place for an address that a person has typed, or an empty text if it is none.
+## Without a scheme, a domain with no port gets TLS, and anything else does not.
+static func normalize(typed: String) -> String:
+	var url := typed.strip_edges()
+	if not url.contains("://"):
+		var plain := _parse("http://" + url)
+		if plain.is_empty():
+			return ""
+		var is_domain: bool = plain.host.contains(".") and not plain.host.is_valid_ip_address()
+		url = ("https://" if plain.port == ":443" or (is_domain and not plain.port) else "http://") + url
+	var parts := _parse(url)
+	return _write(parts) if parts else ""
+
+
+## Returns every known node, the current one first.
+func all() -> Array[String]:
+	return _unique(_order.slice(_at) + _order)
+
+
+## Returns every known node, in the order in which they are tried after the current one.
+func upcoming() -> Array[String]:
+	return _unique(_order.slice(_at + 1) + _order)
+
+
+## Takes the cluster's list of nodes. `chance`, from 0 to 1, decides which comes after the current one, so that the
+## players of a node that dies spread over the others.
+func learn(nodes: Array, chance := 0.0) -> void:
+	_failed = []
+	var here := current
+	var others := reachable(nodes).filter(func(node: String) -> bool: return node != here and node != _first)
+	var start := floori(chance * others.size())
+	_line([here], others.slice(start) + others.slice(0, start))
+
+
+## Goes on to the next node, because the current one does not answer.
+func next() -> void:
+	_fail(current)
+	_at = (_at + 1) % _order.size()
+
+
+## Makes this node the current one, whether it was known or not.
+func prefer(node: String) -> void:
+	if node not in _order:
+		_order.append(node)
+	_at = _order.find(node)
+
+
+## Leaves the node `here` for `nodes`. Those that have failed come last, or a dead one would always be next.
+func leave(nodes: Array, here: String) -> void:
+	_fail(here)
+	var known := _unique(reachable(nodes) + all())
+	var others := known.filter(func(node: String) -> bool: return node not in _failed)
+	others.append_array(_failed.filter(func(node: String) -> bool: return node != here and node in known))
+	_line([], others)
+	_order.append(here)
+
+
+## Returns the nodes' URLs as this client must write them, without those that it may not use.
+func reachable(nodes: Array) -> Array[String]:
+	var found: Array[String] = []
+	var given := _parse(_first)
+	for node: String in nodes if learns else []:
+		var url := _parse(node)
+		if url.is_empty() or (given.scheme == "https" and url.scheme != "https"):
+			continue
+		# A node that was not told its address says where it listens. From here that is on the host that we know.
+		if _is_loopback(url.host) and not _is_loopback(given.host):
+			url.host = given.host
+		found.append(_write(url))
+	return found
+
+
+func _fail(node: String) -> void:
+	_failed.erase(node)
+	_failed.append(node)
+
+
+## The first URL has its turn after each of `others`: nodes may tell addresses that only they can reach, and each of
+## those takes seconds to fail.
+func _line(begin: Array, others: Array) -> void:
+	_order.assign(begin)
+	for node: String in others:
+		_order.append_array([node] if node == _first else [node, _first])
+	if others.is_empty():
+		_order.append(_first)
+	_at = 0
+
+
+static func _unique(nodes: Array) -> Array[String]:
+	var found: Array[String] = []
+	for node: String in nodes:
+		if node not in found:
+			found.append(node)
+	return found
+
+
+static func _is_loopback(host: String) -> bool:
+	return (
+		host in ["localhost", "0.0.0.0", "[::1]", "[::]"] or (host.begins_with("127.") and host.is_valid_ip_address())
+	)
+
+
+static func _parse(url: String) -> Dictionary:
+	var pattern := r"(?i)^(?:http|ws)(s?)://(?:[^/]*@)?(\[.*?\]|[^/:?#\s]+)(:\d{1,5})?(/[^?#\s]*)?(?:[?#].*)?$"
+	var found := RegEx.create_from_string(pattern).search(url)
+	if not found:
+		return {}
+	var is_secure := not found.get_string(1).is_empty()
+	var port := found.get_string(3)
+	return {
+		"scheme": "https" if is_secure else "http",
+		"host": found.get_string(2).to_lower(),
+		"port": "" if port == (":443" if is_secure else ":80") else port,
+		# The socket's own path and the file of a page are not part of the place.
+		"path": RegEx.create_from_string(r"(/v1/ws|/[^/]*\.html?)?/*$").sub(found.get_string(4), ""),
+	}
+
+
+static func _write(parts: Dictionary) -> String:
+	return "%s://%s%s%s" % [parts.scheme, parts.host, parts.port, parts.path]

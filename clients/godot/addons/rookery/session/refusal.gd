@@ -1,0 +1,37 @@
+extends RefCounted
+## Why something was not done: a dictionary with `code`, `message` and `details`, as in the server's errors.
+
+# For the client's own codes, and for nodes of earlier versions, which do not send `retry`.
+const _TEMPORARY: Array[String] = [
+	"rate_limited",
+	"not_ready",
+	"draining",
+	"unavailable",
+	"internal",
+	"queue.full",
+	"world.not_online",
+	"network",
+	"backlog_full",
+	"connection_lost",
+	"timeout",
+]
+
+
+static func make(code: String, message: String, details := {}) -> Dictionary:
+	return {"code": code, "message": message, "details": details}
+
+
+## Returns a refusal as the message `error`.
+static func as_error(refusal: Dictionary) -> Dictionary:
+	return refusal.merged({"type": "error"})
+
+
+## Returns whether the same call may succeed later.
+static func is_temporary(refusal: Dictionary) -> bool:
+	return refusal.retry if refusal.get("retry") != null else refusal.code in _TEMPORARY
+
+
+## Returns the pause that the server asks for, or `otherwise`.
+static func retry_ms(refusal: Dictionary, otherwise: float) -> float:
+	var asked: Variant = refusal.details.get("retry_ms")
+	return otherwise if asked == null else float(asked)
