@@ -1,0 +1,139 @@
+extends RefCounted
+## A field of the schema, and the rules of its values: reading, rounding and blending.
+
+enum Type { BOOL, INT, ENUM, FIXED, ANGLE, FLOAT, DOUBLE, TEXT, BYTES }
+
+const TYPES: PackedStringArray = ["bool", "int", "enum", "fixed", "angle", "float", "double", "text", "bytes"]
+const FLOAT_MAX := 3.4028234663852886e38
+
+var path: Array
+## The path's only name, or nothing for a field that is a whole row or lies in a struct.
+var name := ""
+var type: Type
+var is_optional: bool
+var is_smooth: bool
+## A smooth field is not blended over a longer way.
+var jump: float
+## Words for one unit.
+var scale := 1.0
+## The largest word of an angle, or all bits.
+var mask := -1
+var names: Array
+## The field's place in its table.
+var index: int
+## The field's first own column. That of an optional field's flag is the one before.
+var column: int
+
+
+## Returns whether this is a field as docs/reference/state-tables.md describes it.
+static func is_valid(given: Variant) -> bool:
+	if not (given is Dictionary and is_path(given.get("path")) and given.get("type") is String):
+		return false
+	for key: String in ["scale", "bits", "jump"]:
+		if given.get(key) != null and given[key] is not float:
+			return false
+	var can_be_smooth: bool = not given.get("optional") and given.type in ["int", "fixed", "angle", "float"]
+	return (
+		given.type in TYPES
+		and given.get("values", []) is Array
+		and (given.type != "fixed" or given.get("scale", 0.0) > 0.0)
+		and (given.type != "angle" or int(given.get("bits", 0.0)) in range(2, 17))
+		and (can_be_smooth or not given.get("smooth"))
+	)
+
+
+static func is_path(given: Variant) -> bool:
+	return given is Array and given.all(func(part: Variant) -> bool: return part is String)
+
+
+## Returns the nearest number of 32 bits.
+static func single(value: float) -> float:
+	return PackedFloat32Array([value])[0]
+
+
+func _init(given: Dictionary) -> void:
+	path = given.path
+	if path.size() == 1:
+		name = path[0]
+	type = TYPES.find(given.type) as Type
+	is_optional = true if given.get("optional") else false
+	is_smooth = true if given.get("smooth") else false
+	jump = given.jump if given.get("jump") != null else INF
+	names = given.get("values", [])
+	if type == Type.FIXED:
+		scale = given.scale
+	elif type == Type.ANGLE:
+		mask = (1 << int(given.bits)) - 1
+		scale = (mask + 1) / TAU
+
+
+## Returns the field's value in a row with these columns.
+func read(words: PackedInt32Array, blobs: Dictionary) -> Variant:
+	if is_optional and not words[column - 1]:
+		return null
+	var word := words[column]
+	var value: Variant
+	match type:
+		Type.FIXED:
+			value = word / scale
+		Type.INT:
+			value = word
+		Type.ANGLE:
+			value = (word & mask) * (TAU / (mask + 1))
+		Type.BOOL:
+			value = word != 0
+		Type.ENUM:
+			value = names[word] if word >= 0 and word < names.size() else blank()
+		Type.FLOAT:
+			value = words.slice(column, column + 1).to_byte_array().decode_float(0)
+		Type.DOUBLE:
+			value = words.slice(column, column + 2).to_byte_array().decode_double(0)
+		Type.TEXT, Type.BYTES:
+			value = blobs[column]
+	return value
+
+
+## Returns the value of a field that nobody has set.
+func blank() -> Variant:
+	if is_optional:
+		return null
+	return [false, 0, names[0] if names else null, 0.0, 0.0, 0.0, 0.0, "", PackedByteArray()][type]
+
+
+## Returns a value as the node will send it.
+func rounded(value: Variant) -> Variant:
+	if type in [Type.BOOL, Type.ENUM, Type.TEXT, Type.BYTES]:
+		return blank() if value == null else str(value) if value is StringName else value
+	if not (value is float or value is int) or not is_finite(value):
+		return blank()
+	if type == Type.DOUBLE:
+		return float(value)
+	if type == Type.FLOAT:
+		return single(clampf(value, -FLOAT_MAX, FLOAT_MAX))
+	var word := floorf(value * scale + 0.5)
+	if type == Type.ANGLE:
+		return fposmod(word, mask + 1) * (TAU / (mask + 1))
+	word = clampf(word, -2147483648.0, 2147483647.0)
+	return type_convert(word / scale, TYPE_INT if type == Type.INT else TYPE_FLOAT)
+
+
+## Returns how far a smooth field moves from one value to another: an angle by the shorter arc.
+func distance(from: float, to: float) -> float:
+	if mask < 0:
+		return to - from
+	# In words, so that exactly half a turn goes the same way whatever the last bits are.
+	var half := (mask + 1) >> 1
+	return (((floori((to - from) * scale + 0.5) + half) & mask) - half) / scale
+
+
+## Returns the movement between two values, or NAN if it is not blended.
+func way(from: Variant, to: Variant) -> float:
+	if not (is_smooth and (from is float or from is int) and (to is float or to is int)):
+		return NAN
+	var by := distance(from, to)
+	return by if absf(by) <= jump else NAN
+
+
+## Returns a smooth field's value after a movement. An angle stays within one turn.
+func moved(value: float, by: float) -> float:
+	return value + by if mask < 0 else fposmod(value + by, TAU)

@@ -1,0 +1,154 @@
+extends RefCounted
+## What a frame has done to a list, in terms of its items.
+##
+## Only items that came and went are added and removed, and a struct stays the same dictionary wherever it moves. Each
+## signal is an exact operation on a copy of the list that grows and shrinks at its end.
+
+const Entity := preload("entity.gd")
+const Items := preload("items.gd")
+const Paths := preload("paths.gd")
+const Slot := preload("slot.gd")
+const StateTree := preload("tree.gd")
+const Table := preload("table.gd")
+
+var table: Table
+## The entities of the places that the frame touches, as a set.
+var entities := {}
+## Their slots, before and after the frame.
+var slots: Array[Slot] = []
+
+var _tree: StateTree
+var _parent: Entity
+var _array: Array
+var _length: int
+## By touched place: the item as the game knows it, and a copy of its values before the frame.
+var _items := {}
+var _copies := {}
+var _places := []
+## The places from which items have left the list, and those that new ones have.
+var _gone := []
+var _came := []
+
+
+func _init(tree: StateTree, parent: Entity, of: Table, array: Array) -> void:
+	_tree = tree
+	_parent = parent
+	table = of
+	_array = array
+	_length = array.size()
+
+
+## Copies the items that are about to change. Returns false if places say all there is to say.
+func keep() -> bool:
+	var sorted := entities.keys()
+	sorted.sort_custom(func(one: Entity, other: Entity) -> bool: return one.key < other.key)
+	_places = sorted.map(func(entity: Entity) -> int: return entity.key)
+	# The list of another match has other rows in the same places.
+	if Items.set_of(_places).size() < sorted.size() or (sorted.size() == 1 and not table.is_plain):
+		return false
+	for entity: Entity in sorted:
+		var slot: Slot = _tree.slots.get(entity)
+		if not slot:
+			continue
+		if slot.table != table:
+			return false
+		slots.append(slot)
+		_copies[slot.key] = Paths.snapshot(slot.value)
+		_items[slot.key] = slot.value if table.is_struct else _copies[slot.key]
+	return true
+
+
+## Finds the items after the frame was applied, and moves the structs with them. Returns false if that cannot be done.
+func settle() -> bool:
+	var present := []
+	for entity: Entity in entities:
+		if _tree.slots.has(entity):
+			present.append(_tree.slots[entity])
+	var places := _places.filter(func(at: int) -> bool: return at < _array.size())
+	# Only damaged bytes leave gaps.
+	var is_dense := present.size() == places.size() and places.size() - _items.size() == _array.size() - _length
+	if not is_dense or not _tree.slots.has(_parent) or present.any(func(one: Slot) -> bool: return one.table != table):
+		return false
+	var origins := _origins(places)
+	var kept := Items.set_of(origins.values())
+	_gone = _items.keys().filter(func(at: int) -> bool: return not kept.has(at))
+	_came = places.filter(func(at: int) -> bool: return not origins.has(at))
+	slots.append_array(present)
+	if not table.is_struct:
+		return true
+	var moved := present.filter(func(slot: Slot) -> bool: return origins.get(slot.key, -1) != slot.key)
+	for slot: Slot in moved:
+		slot.place([], Paths.copy_structs(slot.value, table.shape))
+	for slot: Slot in moved:
+		if origins.has(slot.key):
+			slot.place([], Paths.assign_structs(_items[origins[slot.key]], slot.value, table.shape))
+	for at: int in _gone:
+		Paths.assign_structs(_items[at], _copies[at], table.shape)
+	return true
+
+
+func tell(rows: RookeryRows) -> void:
+	var gone := _gone
+	var came := _came
+	var has_change := not rows.changed.get_connections().is_empty()
+	var has_remove := not rows.removed.get_connections().is_empty()
+	var has_both := has_remove and not rows.added.get_connections().is_empty()
+	if has_change and not has_both:
+		# These listeners could not follow an item that goes while another comes.
+		var count := mini(gone.size(), came.size())
+		gone = gone.slice(0, gone.size() - count)
+		came = came.slice(count)
+	elif has_change or not has_both:
+		# A plain value that has taken the place of another is a change.
+		var left := Items.set_of(gone)
+		var entered := Items.set_of(came)
+		gone = gone.filter(func(at: int) -> bool: return not entered.has(at))
+		came = came.filter(func(at: int) -> bool: return not left.has(at))
+	var parents := Slot.new(_tree.slots[_parent], table, 0).parent_keys()
+	var end := _length - gone.size()
+	for nth in range(gone.size() - 1, -1, -1):
+		var item: Variant = _items[gone[nth]]
+		if has_remove:
+			_replace(rows, parents, end + nth, item, _was(end + nth))
+		rows._tell(&"removed", parents, item, end + nth)
+	for nth in came.size():
+		rows._tell(&"added", parents, _array[came[nth]], end + nth)
+	for at: int in _places:
+		if at < end:
+			_replace(rows, parents, at, _array[at], _was(at))
+	for nth in came.size():
+		_replace(rows, parents, end + nth, _array[end + nth], _array[came[nth]])
+
+
+func _origins(places: Array) -> Dictionary:
+	var paths := []
+	for field in table.fields:
+		if not field.is_smooth and field.path:
+			paths.append(field.path)
+	var item_of := func(value: Variant) -> Array:
+		return (
+			[JSON.stringify(value, "", true, true)]
+			+ paths.map(func(path: Array) -> Variant: return Paths.read(value, path))
+		)
+	var before := {}
+	var after := {}
+	for at: int in _copies:
+		before[at] = item_of.call(_copies[at])
+	for at: int in places:
+		after[at] = item_of.call(_array[at])
+	var origins := Items.origins_of(before, after, paths.find(["id"]) + 1)
+	if not table.is_plain:
+		Items.keep_places(before, after, origins)
+	return origins
+
+
+func _was(at: int) -> Variant:
+	return _copies[at] if _copies.has(at) else _array[at]
+
+
+# The maps and lists within two items do not count.
+func _replace(rows: RookeryRows, parents: Array, at: int, item: Variant, held: Variant) -> void:
+	for leaf in table.leaves():
+		if not Paths.is_equal(Paths.read(item, leaf[1]), Paths.read(held, leaf[1])):
+			rows._tell(&"changed", parents, item, at, held)
+			return

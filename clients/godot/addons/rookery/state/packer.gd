@@ -1,0 +1,189 @@
+extends RefCounted
+## Packs a channel's inputs by the schema that its node has offered (docs/reference/protocol.md).
+##
+## Each frame builds on the one before, so every frame that is made must be sent.
+
+const Field := preload("field.gd")
+const Writer := preload("writer.gd")
+
+const FIRST := 1
+const PACKED := 4
+const FLOAT := 6
+const DOUBLE := 7
+const DECIMALS: PackedFloat64Array = [1.0, 10.0, 100.0, 1e3, 1e4, 1e5]
+const NUMBER_LIMIT := 1e15
+const STEPS_LIMIT := 1 << 30
+
+var _channel: int
+var _offer: int
+var _tags := []
+var _types: Array[Array] = []
+var _is_first := true
+var _received := 0
+var _n := 0
+var _shown := 0
+
+
+## A field of an input.
+class Part:
+	var name: String
+	var kind: String
+	var is_optional: bool
+	var values: Array
+	var parts: Array
+	var low: float
+	var high: float
+	## The field's grid has `scale` steps in a `unit`.
+	var scale: float
+	var unit: float
+	## "grid", "float" or nothing.
+	var rounding: String
+	## The value that was sent last; of an enum its position.
+	var last := 0.0
+
+	static func all_of(struct: Dictionary) -> Array:
+		return struct.get("fields", []).map(func(field: Dictionary) -> Part: return Part.new(field))
+
+	func _init(given: Dictionary) -> void:
+		name = given.name
+		kind = given.kind
+		is_optional = given.get("optional", false)
+		values = given.get("values", [])
+		parts = all_of(given)
+		low = given.get("min", -NUMBER_LIMIT)
+		high = given.get("max", NUMBER_LIMIT)
+		scale = given.get("scale", 1.0)
+		unit = given.get("unit", 1.0)
+		rounding = given.get("round", "")
+
+
+func _init(channel: int, offer: int, types: Array) -> void:
+	_channel = channel
+	_offer = offer
+	for type: Dictionary in types:
+		_tags.append(type.type)
+		_types.append(Part.all_of(type))
+
+
+## Rounds the input's `rounded()` fields in place, and returns whether `pack` takes it. Any other input travels as JSON.
+func prepare(input: Variant) -> bool:
+	var type := _place_of(input.get("type"), _tags) if input is Dictionary else -1
+	return type >= 0 and _prepare(_types[type], input, 1)
+
+
+## Returns the frame of a prepared input. `received` counts the channel's frames, and `shown` is a match time or -1.
+func pack(input: Dictionary, received: int, n: int, shown: int) -> PackedByteArray:
+	var writer := Writer.new()
+	writer.varint(_channel * 8 + PACKED + (FIRST if _is_first else 0))
+	if _is_first:
+		writer.bits(_offer, 8)
+	_is_first = false
+	_received = _put_counter(writer, received, _received)
+	_n = _put_counter(writer, n, _n)
+	writer.bits(int(shown >= 0), 1)
+	if shown >= 0:
+		_shown = _put_counter(writer, shown, _shown)
+	var type := _place_of(input.type, _tags)
+	writer.count(type)
+	_put_parts(writer, _types[type], input)
+	return writer.bytes
+
+
+# JSON has neither integers nor StringNames.
+static func _place_of(value: Variant, values: Array) -> int:
+	if value is int:
+		return values.find(float(value))
+	return values.find(str(value) if value is StringName else value)
+
+
+# `known` counts the keys that the schema has.
+static func _prepare(parts: Array, given: Variant, known: int) -> bool:
+	if given is not Dictionary:
+		return false
+	var fits := true
+	for part: Part in parts:
+		if not given.has(part.name):
+			fits = fits and part.is_optional
+			continue
+		known += 1
+		var value: Variant = given[part.name]
+		var is_number := value is float or value is int
+		if part.rounding and is_number:
+			value = _rounded(part, value)
+			given[part.name] = value
+		if part.kind == "struct":
+			fits = _prepare(part.parts, value, 0) and fits
+		elif part.kind == "bool":
+			fits = fits and value is bool
+		elif part.kind == "enum":
+			fits = fits and _place_of(value, part.values) >= 0
+		else:
+			fits = fits and is_number and absf(value) < NUMBER_LIMIT
+	return fits and known == given.size()
+
+
+static func _rounded(part: Part, value: float) -> float:
+	var steps := floorf(value * part.scale / part.unit + 0.5)
+	if not (value >= part.low and value <= part.high and absf(steps) < STEPS_LIMIT):
+		return value
+	var nearest := Field.single(value) if part.rounding == "float" else steps * part.unit / part.scale
+	return clampf(nearest, part.low, part.high) + 0.0
+
+
+static func _put_parts(writer: Writer, parts: Array, struct: Dictionary) -> void:
+	for part: Part in parts:
+		var given: Variant = struct.get(part.name)
+		if part.is_optional:
+			writer.bits(int(struct.has(part.name)), 1)
+		if not struct.has(part.name):
+			continue
+		if part.kind == "struct":
+			_put_parts(writer, part.parts, given)
+			continue
+		if part.kind == "bool":
+			writer.bits(int(given), 1)
+			continue
+		var value: float = _place_of(given, part.values) if part.kind == "enum" else given
+		writer.bits(int(value != part.last), 1)
+		if value == part.last:
+			continue
+		if part.kind == "enum":
+			writer.count(int(value))
+		else:
+			_put_value(writer, part, value)
+		part.last = value
+
+
+# Writes a number in the first form that holds it exactly.
+static func _put_value(writer: Writer, part: Part, value: float) -> void:
+	for form in FLOAT:
+		var scale := DECIMALS[form] if form else part.scale
+		var unit := 1.0 if form else part.unit
+		var steps := _steps_of(value, scale, unit)
+		if steps * unit / scale == value:
+			writer.bits(form, 3)
+			writer.number(steps - _steps_of(part.last, scale, unit))
+			return
+	var is_float := Field.single(value) == value
+	writer.bits(FLOAT if is_float else DOUBLE, 3)
+	for byte in (
+		PackedFloat32Array([value]).to_byte_array() if is_float else PackedFloat64Array([value]).to_byte_array()
+	):
+		writer.bits(byte, 8)
+
+
+static func _steps_of(value: float, scale: float, unit: float) -> int:
+	var steps := floorf(value * scale / unit + 0.5)
+	return int(steps) if absf(steps) < STEPS_LIMIT else 0
+
+
+static func _put_counter(writer: Writer, value: int, last: int) -> int:
+	var more := value - last
+	if more == 1:
+		writer.bits(0, 1)
+	elif more >= 0 and more < 64:
+		writer.bits(more * 4 + 1, 8)
+	else:
+		writer.bits(3, 2)
+		writer.varint(value)
+	return value

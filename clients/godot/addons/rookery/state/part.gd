@@ -1,0 +1,120 @@
+extends RefCounted
+## The predicted rows of one table. Those of the root are some of its fields. A part is made for one schema and seat.
+
+const Field := preload("field.gd")
+const Part := preload("part.gd")
+const Paths := preload("paths.gd")
+const Table := preload("table.gd")
+
+var name: String
+var table: Table
+## The fields of a row and of the structs in it, and their paths.
+var fields: Array[Field] = []
+var paths: Array[Array] = []
+## For each field, whether the step function has ever changed it.
+var stepped: Array[bool] = []
+## The key of the only predicted row, or null.
+var only_key: Variant
+
+## The field that has the seat in a predicted row, or nothing.
+var _owner := []
+var _seat: int
+
+
+## Returns what a name of `predict_rows` means, or null if the schema lacks it.
+static func named(root: Table, wanted: String, seat: int) -> Part:
+	for child in root.children:
+		if child.key == "index" or not child.is_struct or not (wanted + ".").begins_with(child.name + "."):
+			continue
+		var part := Part.new(wanted, child, child.leaves(), seat)
+		if wanted == child.name:
+			if child.key == "seat":
+				part.only_key = seat
+			return part
+		part._owner = Array(wanted.trim_prefix(child.name + ".").split("."))
+		var at := part.paths.find(part._owner)
+		return part if at >= 0 and part.fields[at].type == Field.Type.INT else null
+	var leaves: Array[Array] = []
+	for field in root.fields:
+		if (".".join(field.path) + ".").begins_with(wanted + "."):
+			leaves.append([field, field.path])
+	return Part.new(wanted, root, leaves, seat) if leaves else null
+
+
+func _init(called: String, of: Table, leaves: Array[Array], seat: int) -> void:
+	name = called
+	table = of
+	_seat = seat
+	for leaf in leaves:
+		fields.append(leaf[0])
+		paths.append(leaf[1])
+		stepped.append(false)
+
+
+## Returns whether a row of the table is a predicted one.
+func owns(row: Variant, key: Variant) -> bool:
+	if _owner:
+		return Paths.is_equal(Paths.read(row, _owner), _seat)
+	return only_key == null or Paths.is_equal(key, only_key)
+
+
+## Returns the keys among these that may be those of predicted rows.
+func candidates(rows: Dictionary) -> Array:
+	if only_key == null:
+		return rows.keys()
+	return [only_key] if rows.has(only_key) else []
+
+
+## Returns all rows of the table in a state, by their keys.
+func rows_of(state: Dictionary) -> Dictionary:
+	if table.parent < 0:
+		var row := {}
+		for path in paths:
+			Paths.write(row, path, Paths.read(state, path))
+		return {null: row}
+	var rows: Variant = Paths.read(state, table.path)
+	if rows is not Dictionary:
+		return {}
+	return {null: rows} if table.key == "none" else rows
+
+
+func values_of(row: Variant) -> Array:
+	return paths.map(func(path: Array) -> Variant: return Paths.read(row, path))
+
+
+## Rounds the table's rows in a state as the node will. Those that are still as in `truth` need nothing.
+func round_in(state: Dictionary, truth: Dictionary) -> void:
+	if table.parent < 0:
+		for at in paths.size():
+			Paths.write(state, paths[at], fields[at].rounded(Paths.read(state, paths[at])))
+		return
+	var rows := rows_of(state)
+	var true_rows := rows_of(truth)
+	for key: Variant in rows:
+		if not Paths.is_equal(rows[key], true_rows.get(key)):
+			table.rounded(rows[key])
+
+
+## Returns how far each field moves between two lists of values. What is not blended does not move.
+func ways(from: Array, to: Array) -> PackedFloat64Array:
+	var found := PackedFloat64Array()
+	for at in fields.size():
+		var way := fields[at].way(from[at], to[at]) if from else NAN
+		found.append(0.0 if is_nan(way) else way)
+	return found
+
+
+## Moves the smooth fields of a row by a multiple of these ways.
+func shift(row: Dictionary, by: PackedFloat64Array, times: float) -> void:
+	for at in by.size():
+		var value: Variant = Paths.read(row, paths[at]) if by[at] else null
+		if value is float or value is int:
+			Paths.write(row, paths[at], fields[at].moved(value, by[at] * times))
+
+
+## Shrinks errors in place. One of a hundredth of the field's step is gone.
+func fade_out(errors: PackedFloat64Array, fade: float) -> void:
+	for at in errors.size():
+		errors[at] *= fade
+		if absf(errors[at] * fields[at].scale) < 0.01 and fields[at].type != Field.Type.FLOAT:
+			errors[at] = 0.0

@@ -1,0 +1,147 @@
+extends RefCounted
+## A session's frames of synced state. It keeps a copy for each match, confirms frames, and makes compact inputs.
+##
+## It has no clock and no socket of its own.
+
+## A frame is to be sent on the current connection.
+signal wrote(frame: PackedByteArray)
+## A frame shows the inputs up to `n`.
+signal counted(match_id: String, n: int)
+## A frame has been applied to the match's copy.
+signal updated(match_id: String)
+
+const Channel := preload("channel.gd")
+const Copy := preload("copy.gd")
+const Layout := preload("layout.gd")
+const MsgPack := preload("../driver/msgpack.gd")
+const Packer := preload("packer.gd")
+const Reader := preload("reader.gd")
+
+const SCHEMA := 4
+const PACE := 5
+const OFFER := 6
+const PACE_HOLDS_MS := 1000
+const MATCH_ID_LENGTH := 26
+## No node refuses a frame of 1,024 bytes. A larger input travels as a request, whose size the session checks.
+const COMPACT_MAX := 990
+const ENDS := ["match.left", "match.ended", "match.failed", "match.lost", "match.kicked", "match.moved"]
+
+## Why the last frame was refused.
+var damage := ""
+
+## The channels of the current connection, by their numbers.
+var _channels := {}
+## The channel of the match that has ended last. Its join may be answered only after that.
+var _ended: Channel
+
+
+## A new connection begins.
+func reset() -> void:
+	_channels.clear()
+
+
+func hear_message(message: Dictionary) -> void:
+	var channel := _find(str(message.get("match")))
+	var type := str(message.get("type"))
+	if type == "match.ended":
+		_ended = channel
+	if channel and type in ENDS:
+		_channels.erase(channel.number)
+	if channel and type == "match.joined":
+		channel.is_stale = true
+
+
+## Returns false for a damaged frame. The session then resumes on a new connection, which brings a new view.
+func hear_frame(frame: PackedByteArray) -> bool:
+	var reader := Reader.new(frame)
+	reader.bits(8)
+	var head := reader.varint()
+	var channel: Channel = _channels.get(head >> 3)
+	var kind := head & 7
+	if not reader.damage and kind == SCHEMA:
+		_open(head >> 3, frame.slice(reader.at >> 3), reader)
+	elif not reader.damage and channel:
+		if kind == PACE:
+			channel.pace = clampi(reader.varint(), 250, 2000) / 1000.0
+			channel.pace_until = channel.copy.time + PACE_HOLDS_MS
+		elif kind == OFFER:
+			_take_offer(channel, frame.slice(reader.at >> 3))
+		elif kind < SCHEMA:
+			_apply(channel, kind, reader)
+	damage = reader.damage
+	return damage.is_empty()
+
+
+## Returns whether a schema has arrived for the match.
+func has(match_id: String) -> bool:
+	return _find(match_id) != null
+
+
+## Returns the match's channel once it has a view, or null.
+func channel_of(match_id: String) -> Channel:
+	var channel := _find(match_id)
+	if not channel and _ended and _ended.match_id == match_id:
+		channel = _ended
+	return channel if channel and channel.copy.frames > 0 and not channel.is_stale else null
+
+
+## Returns how much faster than usual the seat is to make its inputs, so that they reach a paced match just in time.
+func pace_of(match_id: String) -> float:
+	var channel := _find(match_id)
+	return channel.pace if channel and channel.copy.time <= channel.pace_until else 1.0
+
+
+## Returns an input for the seat, and rounds `data` in place. `shown` is the match time on the player's screen, or -1.
+func input(match_id: String, data: Variant, shown: float) -> Dictionary:
+	var channel := channel_of(match_id)
+	if not channel:
+		return {"data": data}
+	var time := roundi(shown)
+	var packer := channel.packer
+	if packer and packer.prepare(data):
+		return {"data": data, "compact": func(n: int) -> PackedByteArray: return channel.packed(n, time, packer, data)}
+	var payload: PackedByteArray = data if data is PackedByteArray else MsgPack.encode(data)
+	if payload.size() > COMPACT_MAX:
+		return {"data": data}
+	return {"data": data, "compact": func(n: int) -> PackedByteArray: return channel.compact(n, time, payload)}
+
+
+func _find(match_id: String) -> Channel:
+	for channel: Channel in _channels.values():
+		if channel.match_id == match_id:
+			return channel
+	return null
+
+
+func _open(number: int, body: PackedByteArray, reader: Reader) -> void:
+	var match_id := Reader.text_of(body.slice(0, MATCH_ID_LENGTH))
+	var before := _find(match_id)
+	if before:
+		_channels.erase(before.number)
+	_channels.erase(number)
+	var layout := Layout.new(Reader.text_of(body.slice(MATCH_ID_LENGTH)))
+	if layout.tables.is_empty():
+		reader.refuse("its schema is invalid")
+	else:
+		_channels[number] = Channel.new(number, match_id, Copy.new(layout))
+
+
+# An offer of another version is not a list, and is ignored.
+func _take_offer(channel: Channel, body: PackedByteArray) -> void:
+	var json := JSON.new()
+	if json.parse(Reader.text_of(body.slice(1))) == OK and json.data is Array:
+		channel.packer = Packer.new(channel.number, body[0], json.data)
+
+
+func _apply(channel: Channel, kind: int, reader: Reader) -> void:
+	channel.copy.apply(kind, reader)
+	if reader.damage:
+		_channels.erase(channel.number)
+		return
+	channel.bytes += reader.end >> 3
+	if kind == Copy.VIEW:
+		channel.is_stale = false
+	if channel.is_confirmation_due():
+		wrote.emit(channel.confirmation())
+	counted.emit(channel.match_id, channel.copy.n)
+	updated.emit(channel.match_id)

@@ -1,0 +1,97 @@
+extends RefCounted
+## What a prediction covers: one row, or the player's rows of several tables. It is made for one schema and seat.
+##
+## A scope copies and rounds the state that the step function works on, and lists the predicted rows in it.
+
+const Mirror := preload("mirror.gd")
+const Motion := preload("motion.gd")
+const Part := preload("part.gd")
+const Paths := preload("paths.gd")
+const Table := preload("table.gd")
+
+var parts: Array[Part] = []
+## The names that the schema lacks.
+var unknown := PackedStringArray()
+
+var _mirror: Mirror
+var _truth: Dictionary
+var _root: Table
+var _seat: int
+var _is_one_row: bool
+
+
+## With `is_one_row`, `names` is one table, and the row is that of the seat.
+func _init(mirror: Mirror, truth: Dictionary, names: PackedStringArray, seat: int, is_one_row: bool) -> void:
+	_mirror = mirror
+	_truth = truth
+	_root = mirror.root.table
+	_seat = seat
+	_is_one_row = is_one_row
+	for name in names:
+		var part := Part.named(_root, name, seat)
+		if part and is_one_row:
+			part.only_key = seat
+		if part and (not is_one_row or (part.table.name == name and part.table.key in ["seat", "int"])):
+			parts.append(part)
+		else:
+			unknown.append(name)
+
+
+func is_for(seat: int) -> bool:
+	return seat == _seat and _root == _mirror.root.table
+
+
+## Returns a copy of the server's state that the step function may change. For one row it has nothing else.
+func copy() -> Dictionary:
+	if not _is_one_row:
+		return _truth.duplicate(true)
+	var state := {}
+	for part in parts:
+		var row: Variant = part.rows_of(_truth).get(_seat)
+		Paths.write(state, part.table.path, {} if row == null else {_seat: row.duplicate(true)})
+	return state
+
+
+## Returns what the step function gets of a copy: the row, which may be null, or the state.
+func subject(state: Dictionary) -> Variant:
+	if not _is_one_row:
+		return state
+	return parts[0].rows_of(state).get(_seat) if parts else null
+
+
+func step(by: Callable, state: Dictionary, input: Variant) -> void:
+	if not _is_one_row:
+		by.call(state, input, _seat)
+	elif subject(state) != null:
+		by.call(subject(state), input)
+
+
+func round_in(state: Dictionary) -> void:
+	for part in parts:
+		part.round_in(state, _truth)
+
+
+## Returns the predicted rows in a state, by ids that outlast the schema.
+func bodies(state: Dictionary) -> Dictionary:
+	var found := {}
+	for part in parts:
+		var rows := part.rows_of(state)
+		for key: Variant in part.candidates(rows):
+			if rows[key] is not Dictionary or not part.owns(rows[key], key):
+				continue
+			var body := Motion.Body.new()
+			body.part = part
+			body.key = key
+			body.row = rows[key]
+			body.entity = _mirror.find(part.table, key)
+			body.values = part.values_of(body.row)
+			found["%s/%s" % [part.name, key]] = body
+	return found
+
+
+## Returns a copy of each part's rows. A step may make any of them a predicted one.
+func snapshot(state: Dictionary) -> Dictionary:
+	var copies := {}
+	for part in parts:
+		copies[part] = part.rows_of(state).duplicate(true)
+	return copies

@@ -1,0 +1,145 @@
+extends RefCounted
+## The signals of `world.shown_rows`. It compares each drawing with the one before, and knows nothing of frames.
+##
+## So the game hears of exactly the rows that are drawn, and nothing piles up while nothing is drawn.
+
+const Paths := preload("paths.gd")
+const Table := preload("table.gd")
+
+## Whether signals are being emitted. The drawing must not change meanwhile.
+var is_telling := false
+
+## What each listener knows, outer tables first.
+var _all := {}
+## The signals that a drawing causes, each as the arguments of `_emit`.
+var _removed: Array[Array] = []
+var _added: Array[Array] = []
+var _changed: Array[Array] = []
+
+
+## A row of the drawing before: one that the listener has heard of, or one on the way to those.
+class Known:
+	var row: Variant
+	var key: Variant
+	var parents: Array
+	var is_told := false
+	## Its fields, if somebody listens to changes.
+	var before: Variant
+	var below := {}
+
+
+func add(rows: RookeryRows) -> void:
+	var order := _all.keys() + [rows]
+	order.sort_custom(func(one: RookeryRows, other: RookeryRows) -> bool: return one.table < other.table)
+	var all := {}
+	for one: RookeryRows in order:
+		all[one] = _all.get(one, Known.new())
+	_all = all
+
+
+## Emits removals with children before their parents, then additions with parents first, then changes.
+func tell(root: Dictionary, table: Table) -> void:
+	for rows: RookeryRows in _all.keys():
+		if rows._is_stopped:
+			_all.erase(rows)
+			continue
+		var way := _way_to(table, rows.table)
+		if way:
+			_visit(rows, _all[rows], root, way, [])
+		else:
+			_forget(rows, _all[rows].below, _all[rows].below.keys())
+	_removed.reverse()
+	var calls := _removed + _added + _changed
+	_removed = []
+	_added = []
+	_changed = []
+	is_telling = true
+	for arguments: Array in calls:
+		_emit.callv(arguments)
+	is_telling = false
+
+
+# Returns the tables from a child of `from` to the one of this name.
+static func _way_to(from: Table, name: String) -> Array:
+	for child in from.children:
+		if child.name == name:
+			return [child]
+		if name.begins_with(child.name + "."):
+			var rest := _way_to(child, name)
+			if rest:
+				return [child] + rest
+	return []
+
+
+func _emit(rows: RookeryRows, event: StringName, known: Known, before: Variant = null) -> void:
+	rows._tell(event, known.parents, known.row, known.key, before)
+
+
+func _visit(rows: RookeryRows, holder: Known, value: Variant, way: Array, parents: Array) -> void:
+	var table: Table = way[0]
+	var found: Variant = Paths.read(value, table.path)
+	var by_id := _by_id(table, found)
+	var last := holder.below
+	var wants_changes := way.size() == 1 and not rows.changed.get_connections().is_empty()
+	var is_simple := way.size() == 1 and not wants_changes and table.key != "index"
+	for id: Variant in by_id:
+		var known: Known = last.get(id)
+		if is_simple and known and is_same(known.row, by_id[id]):
+			continue
+		var key: Variant = by_id[id] if table.key == "index" else id
+		var row: Variant = found[key] if table.key == "index" else by_id[id]
+		if known and not table.is_plain and not is_same(known.row, row):
+			_forget(rows, last, [id])
+			known = null
+		if not known:
+			known = Known.new()
+			last[id] = known
+		known.row = row
+		known.key = key
+		known.parents = parents
+		if way.size() > 1:
+			_visit(rows, known, row, way.slice(1), parents if table.key == "none" else parents + [key])
+		else:
+			_compare(rows, known, table, wants_changes)
+	if last.size() > by_id.size():
+		_forget(rows, last, last.keys().filter(func(id: Variant) -> bool: return not by_id.has(id)))
+
+
+# Returns a table's rows by what tells them apart. For a list it returns their places, and a plain item goes by itself.
+static func _by_id(table: Table, found: Variant) -> Dictionary:
+	if table.key == "none":
+		return {} if found == null else {null: found}
+	if table.key != "index":
+		return found if found is Dictionary else {}
+	var places := {}
+	var counts := {}
+	for at: int in found.size() if found is Array else 0:
+		if found[at] == null:
+			continue
+		if table.is_plain:
+			counts[found[at]] = counts.get(found[at], 0) + 1
+			places[[found[at], counts[found[at]]]] = at
+		else:
+			places[at] = at
+	return places
+
+
+func _compare(rows: RookeryRows, known: Known, table: Table, wants_changes: bool) -> void:
+	if not known.is_told:
+		known.is_told = true
+		_added.append([rows, &"added", known])
+	elif not wants_changes or Paths.is_equal(known.row, known.before):
+		return
+	elif known.before != null:
+		_changed.append([rows, &"changed", known, known.before])
+	if wants_changes:
+		known.before = Paths.copy_structs(known.row, table.shape) if table.is_struct else known.row
+
+
+func _forget(rows: RookeryRows, siblings: Dictionary, ids: Array) -> void:
+	for id: Variant in ids:
+		var known: Known = siblings[id]
+		siblings.erase(id)
+		if known.is_told:
+			_removed.append([rows, &"removed", known])
+		_forget(rows, known.below, known.below.keys())

@@ -1,0 +1,130 @@
+extends RefCounted
+## A table of the schema, laid out in columns.
+##
+## A table holds its children, and knows its parent only by number: a cycle of references would never be freed.
+
+const Field := preload("field.gd")
+const Paths := preload("paths.gd")
+const Table := preload("table.gd")
+
+var index: int
+## The number of the parent table, or -1 for the root.
+var parent := -1
+var path: Array
+## The path from the root, with dots.
+var name := ""
+## Tables of two schemas with the same `id` have the same rows.
+var id: String
+## "none", "int", "seat", "text" or "index".
+var key: String
+## Whether a row is one value, and whether it is a struct. Otherwise it is a collection.
+var is_plain: bool
+var is_struct := true
+var fields: Array[Field] = []
+var smooth: Array[Field] = []
+var children: Array[Table] = []
+## The structs within a row: by each one's name, those within it.
+var shape := {}
+## For each column: 0 for a word, or `Field.Type.TEXT` or `Field.Type.BYTES`.
+var kinds := PackedInt32Array()
+var smooth_columns := PackedInt32Array()
+var smooth_masks := PackedInt32Array()
+var other_columns := PackedInt32Array()
+
+
+func _init(given: Dictionary, number: int, above: Table) -> void:
+	index = number
+	path = given.get("path", [])
+	key = given.key
+	for one: Dictionary in given.get("fields", []):
+		_add_field(Field.new(one))
+	is_plain = not fields.is_empty() and fields[0].path.is_empty()
+	is_struct = not is_plain
+	id = JSON.stringify([path, "int" if key == "seat" else key, is_plain, is_plain and fields[0].names == ["set"]])
+	if above:
+		parent = above.index
+		id = above.id + id
+		name = ".".join(([above.name] if above.name else []) + path)
+		above.children.append(self)
+		above.is_struct = above.is_struct and not path.is_empty()
+
+
+## Finds `shape`, once the children have theirs.
+func find_shape() -> void:
+	for field in fields:
+		_struct_at(field.path.slice(0, -1))
+	for child in children:
+		if child.key == "none" and child.is_struct:
+			_struct_at(child.path).merge(child.shape)
+		else:
+			_struct_at(child.path.slice(0, -1))
+
+
+## Returns what stands in the table's place while it has no rows.
+func empty() -> Variant:
+	if key == "none":
+		return null
+	if key == "index":
+		return []
+	return {}
+
+
+## Returns each field of a row with its path, as `[Field, Array]`. A field with a rule of its own is a child table.
+func leaves(prefix := []) -> Array[Array]:
+	var found: Array[Array] = []
+	for field in fields:
+		found.append([field, prefix + field.path])
+	for child in children:
+		if child.key == "none":
+			found.append_array(child.leaves(prefix + child.path))
+	return found
+
+
+## Rounds a row with all that is in it as the node will, in place if it is a struct. Missing fields get their defaults.
+func rounded(row: Variant) -> Variant:
+	if not is_struct:
+		return fields[0].rounded(row) if is_plain else children[0].all_rounded(row)
+	if row is Dictionary:
+		for field in fields:
+			Paths.write(row, field.path, field.rounded(Paths.read(row, field.path)))
+		for child in children:
+			Paths.write(row, child.path, child.all_rounded(Paths.read(row, child.path)))
+	return row
+
+
+func all_rounded(rows: Variant) -> Variant:
+	if rows == null:
+		return empty()
+	if key == "none":
+		return rounded(rows)
+	for at: Variant in Paths.keys_of(rows):
+		rows[at] = rounded(rows[at])
+	return rows
+
+
+func _add_field(field: Field) -> void:
+	field.index = fields.size()
+	fields.append(field)
+	if field.is_optional:
+		_add_column(other_columns, 0)
+	field.column = kinds.size()
+	if field.is_smooth:
+		smooth.append(field)
+		smooth_masks.append(field.mask)
+		_add_column(smooth_columns, 0)
+		return
+	_add_column(other_columns, field.type if field.type >= Field.Type.TEXT else 0)
+	if field.type == Field.Type.DOUBLE:
+		_add_column(other_columns, 0)
+
+
+func _add_column(columns: PackedInt32Array, kind: int) -> void:
+	columns.append(kinds.size())
+	kinds.append(kind)
+
+
+func _struct_at(names: Array) -> Dictionary:
+	var struct := shape
+	for part: String in names:
+		struct = struct.get_or_add(part, {})
+	return struct
