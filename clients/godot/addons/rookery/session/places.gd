@@ -28,13 +28,30 @@ func _init(url: String, learns_nodes := true) -> void:
 static func normalize(typed: String) -> String:
 	var url := typed.strip_edges()
 	if not url.contains("://"):
-		var plain := _parse("http://" + url)
+		var plain := split("http://" + url)
 		if plain.is_empty():
 			return ""
 		var is_domain: bool = plain.host.contains(".") and not plain.host.is_valid_ip_address()
 		url = ("https://" if plain.port == ":443" or (is_domain and not plain.port) else "http://") + url
-	var parts := _parse(url)
+	var parts := split(url)
 	return _write(parts) if parts else ""
+
+
+## Returns the `scheme`, `host`, `port` (with its colon) and `path` of a URL, or nothing if it is none.
+static func split(url: String) -> Dictionary:
+	var pattern := r"(?i)^(?:http|ws)(s?)://(?:[^/]*@)?(\[.*?\]|[^/:?#\s]+)(:\d{1,5})?(/[^?#\s]*)?(?:[?#].*)?$"
+	var found := RegEx.create_from_string(pattern).search(url)
+	if not found:
+		return {}
+	var is_secure := not found.get_string(1).is_empty()
+	var port := found.get_string(3)
+	return {
+		"scheme": "https" if is_secure else "http",
+		"host": found.get_string(2).to_lower(),
+		"port": "" if port == (":443" if is_secure else ":80") else port,
+		# The socket's own path and the file of a page are not part of the place.
+		"path": RegEx.create_from_string(r"(/v1/ws|/[^/]*\.html?)?/*$").sub(found.get_string(4), ""),
+	}
 
 
 ## Returns every known node, the current one first.
@@ -83,9 +100,9 @@ func leave(nodes: Array, here: String) -> void:
 ## Returns the nodes' URLs as this client must write them, without those that it may not use.
 func reachable(nodes: Array) -> Array[String]:
 	var found: Array[String] = []
-	var given := _parse(_first)
+	var given := split(_first)
 	for node: String in nodes if learns else []:
-		var url := _parse(node)
+		var url := split(node)
 		if url.is_empty() or (given.scheme == "https" and url.scheme != "https"):
 			continue
 		# A node that was not told its address says where it listens. From here that is on the host that we know.
@@ -123,22 +140,6 @@ static func _is_loopback(host: String) -> bool:
 	return (
 		host in ["localhost", "0.0.0.0", "[::1]", "[::]"] or (host.begins_with("127.") and host.is_valid_ip_address())
 	)
-
-
-static func _parse(url: String) -> Dictionary:
-	var pattern := r"(?i)^(?:http|ws)(s?)://(?:[^/]*@)?(\[.*?\]|[^/:?#\s]+)(:\d{1,5})?(/[^?#\s]*)?(?:[?#].*)?$"
-	var found := RegEx.create_from_string(pattern).search(url)
-	if not found:
-		return {}
-	var is_secure := not found.get_string(1).is_empty()
-	var port := found.get_string(3)
-	return {
-		"scheme": "https" if is_secure else "http",
-		"host": found.get_string(2).to_lower(),
-		"port": "" if port == (":443" if is_secure else ":80") else port,
-		# The socket's own path and the file of a page are not part of the place.
-		"path": RegEx.create_from_string(r"(/v1/ws|/[^/]*\.html?)?/*$").sub(found.get_string(4), ""),
-	}
 
 
 static func _write(parts: Dictionary) -> String:

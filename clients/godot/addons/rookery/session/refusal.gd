@@ -26,6 +26,11 @@ static func as_error(refusal: Dictionary) -> Dictionary:
 	return refusal.merged({"type": "error"})
 
 
+## Returns a new refusal as the message `error`.
+static func error(code: String, message: String, details := {}) -> Dictionary:
+	return as_error(make(code, message, details))
+
+
 ## Returns whether the same call may succeed later.
 static func is_temporary(refusal: Dictionary) -> bool:
 	return refusal.retry if refusal.get("retry") != null else refusal.code in _TEMPORARY

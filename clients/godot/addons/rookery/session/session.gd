@@ -111,7 +111,7 @@ func _take(input: Dictionary) -> void:
 			_too_large(input.id)
 		"fault":
 			# A fault costs the connection, and resuming puts the session into a known state again.
-			_out.report(Refusal.as_error(Refusal.make("internal", str(input.get("error")))))
+			_out.report(Refusal.error("internal", str(input.get("error"))))
 			if _has_socket():
 				_lose()
 		"closed":
@@ -142,7 +142,7 @@ func _take_for_seat(input: Dictionary, seat: Seat) -> void:
 
 func _refuses(call_id: int) -> bool:
 	if link.phase == Link.Phase.STOPPED:
-		_out.settle(call_id, Refusal.make("offline", "the session is closed: sign in, or reconnect"))
+		_out.settle(call_id, Refusal.make("offline", "the session is closed: sign in again"))
 	return link.phase == Link.Phase.STOPPED
 
 

@@ -1,0 +1,62 @@
+extends RefCounted
+## Keeps the account of one server and profile in `user://rookery`, or only in memory.
+##
+## A refresh token works once, and several processes may share the file. So the file is read anew each time, and is
+## replaced in one step.
+
+const Json := preload("json.gd")
+
+const _FOLDER := "user://rookery"
+
+var _path := ""
+## The account while no file has it.
+var _held := {}
+
+
+func _init(place: String, profile: String, is_on_disk: bool) -> void:
+	if is_on_disk:
+		var readable := ("%s %s" % [place.get_slice("://", 1), profile]).strip_edges().validate_filename().left(80)
+		_path = "%s/%s %s.json" % [_FOLDER, readable, ("%s %s" % [place, profile]).sha256_text().left(12)]
+
+
+## Returns the account, or an empty dictionary.
+func read() -> Dictionary:
+	if _held or not _path or not FileAccess.file_exists(_path):
+		return _held
+	var account: Variant = Json.parse(FileAccess.get_file_as_string(_path))
+	if account is Dictionary and account.get("access_token") is String and account.get("player") is String:
+		return account
+	return {}
+
+
+## Keeps an account, or forgets the kept one if `account` is empty.
+func write(account: Dictionary) -> void:
+	_held = account
+	if not _path:
+		return
+	if account and _save(account):
+		_held = {}
+	elif FileAccess.file_exists(_path):
+		# Older tokens must not stay behind: the server takes their reuse for theft.
+		DirAccess.remove_absolute(_path)
+
+
+## Replaces the kept account if it still has the tokens of `old`.
+func swap(old: Dictionary, next: Dictionary) -> void:
+	if old.get("refresh_token") and read().get("refresh_token") == old.refresh_token:
+		write(next)
+
+
+func _save(account: Dictionary) -> bool:
+	DirAccess.make_dir_recursive_absolute(_FOLDER)
+	var draft := "%s.%d" % [_path, randi()]
+	var file := FileAccess.open(draft, FileAccess.WRITE)
+	if file:
+		if OS.get_name() in ["Linux", "macOS"]:
+			FileAccess.set_unix_permissions(draft, FileAccess.UNIX_READ_OWNER | FileAccess.UNIX_WRITE_OWNER)
+		file.store_string(Json.write(account))
+		file.close()
+		if DirAccess.rename_absolute(draft, _path) == OK:
+			return true
+	push_warning("Rookery: %s cannot be written, so the sign-in is not remembered" % _path)
+	return false

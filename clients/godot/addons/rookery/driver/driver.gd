@@ -1,0 +1,317 @@
+extends RefCounted
+## Does what the session decides: opens sockets, writes frames and wakes it. It has no rules of its own.
+##
+## What concerns the game is queued, and told only by `poll`. So no handler runs within a step of the session.
+
+signal link_changed(state: String, why: Dictionary)
+signal match_told(seat: int, event: Dictionary)
+signal pushed(message: Dictionary)
+## The node has refused the access token.
+signal renewal_wanted
+
+const Json := preload("json.gd")
+const Places := preload("../session/places.gd")
+const Receiver := preload("../state/receiver.gd")
+const Refusal := preload("../session/refusal.gd")
+const ServerClock := preload("../session/server_clock.gd")
+const Session := preload("../session/session.gd")
+const Socket := preload("socket.gd")
+const Waits := preload("waits.gd")
+
+const _STATE_FRAME := 0xc1
+const _GOING_AWAY := 1001
+const _CLOSING_MS := 2000
+# After a longer pause between two polls the connection and the server's time are checked.
+const _PAUSE_S := 2.0
+
+var waits := Waits.new()
+var receiver := Receiver.new()
+var clock := ServerClock.new()
+var session: Session
+var tls: TLSOptions
+## The session's state, which may be ahead of `link_changed`.
+var link := "offline"
+## Why the session has gone offline last.
+var why_offline := {}
+## How many sockets the session has tried.
+var attempts := 0
+## How many sign-ins are under way. Requests wait for them.
+var sign_ins := 0
+
+## The session's socket and perhaps a second one, by their numbers.
+var _sockets := {}
+var _current := 0
+var _probes := {}
+## The sockets that are being closed, each with the time at which it is dropped.
+var _closing := {}
+## The callables that wait for an outcome, by the number of their call.
+var _calls := {}
+var _last_call := 0
+var _inputs: Array[Dictionary] = []
+var _news: Array[Dictionary] = []
+var _polled_at := INF
+
+
+func _init() -> void:
+	receiver.wrote.connect(_write)
+	receiver.counted.connect(_count)
+
+
+static func now() -> float:
+	return Time.get_ticks_usec() / 1000.0
+
+
+## Ends the current session, and starts one with this access token.
+func begin(places: Places, token: String) -> void:
+	feed({"type": "stop"})
+	session = Session.new(places, randi(), clock)
+	attempts = 0
+	for input: Dictionary in [{"type": "state"}, {"type": "token", "token": token}, {"type": "start"}]:
+		feed(input)
+
+
+## Drops the session without ending it, so that the server keeps its seats for the grace period.
+func abandon() -> void:
+	for socket: Socket in _sockets.values() + _probes.values():
+		socket.close(_GOING_AWAY)
+	for kept: Variant in [_sockets, _probes, _closing, _calls, _news]:
+		kept.clear()
+	session = null
+	link = "offline"
+	receiver.reset()
+
+
+func feed(input: Dictionary) -> void:
+	if not session:
+		return
+	_inputs.append(input)
+	# An effect may feed another input, which waits for its turn.
+	if _inputs.size() > 1:
+		return
+	while _inputs:
+		for effect in session.step(now(), _inputs[0]):
+			_perform(effect)
+		_inputs.pop_front()
+
+
+## Feeds a call. `then` gets its answer, which has `seat_key` if it gives a seat, or the message `error`.
+func ask(then: Callable, input: Dictionary) -> void:
+	_last_call += 1
+	_calls[_last_call] = then
+	input["call"] = _last_call
+	if session:
+		feed(input)
+	else:
+		_news.append({"do": "refuse", "call": _last_call, "refusal": Refusal.make("offline", "sign in first")})
+
+
+## Feeds a call, and returns what `ask` would give to its callable.
+func outcome_of(input: Dictionary) -> Dictionary:
+	return await waits.outcome_of(ask.bind(input))
+
+
+## Sends a copy of a request once no sign-in is under way. Returns the answer, or the message `error`.
+func request(type: String, fields := {}) -> Dictionary:
+	var message := {"type": type}
+	for field: Variant in fields:
+		var objection := Json.objection(fields[field])
+		if objection:
+			await waits.frame()
+			return Refusal.error("bad_message", "%s of %s: %s" % [field, type, objection])
+		message.merge({str(field): Json.copy(fields[field])})
+	while sign_ins > 0 and not waits.is_closed:
+		await waits.frame()
+	return await outcome_of({"type": "request", "message": message})
+
+
+## Tells the game of an error that belongs to no call.
+func report(refusal: Dictionary) -> void:
+	_news.append({"do": "push", "message": Refusal.as_error(refusal)})
+
+
+## Reads the sockets before it wakes the session, so that a pause of the game is not taken for silence of the server.
+func poll() -> void:
+	_tell()
+	for number: int in _sockets.keys():
+		_read(number)
+	_probe()
+	for socket: Socket in _closing.keys():
+		socket.poll()
+		if socket.is_closed or Time.get_ticks_msec() > _closing[socket]:
+			_closing.erase(socket)
+	# The time of day also runs while the device sleeps.
+	var time := Time.get_unix_time_from_system()
+	if time > _polled_at + _PAUSE_S:
+		feed({"type": "hint"})
+	_polled_at = time
+	if session and now() >= session.next_wake():
+		feed({"type": "wake"})
+	_tell()
+	waits.poll()
+
+
+func _perform(effect: Dictionary) -> void:
+	match effect.do:
+		"say":
+			_say(effect.socket, effect.message)
+		"write":
+			_write(effect.frame)
+		"connect":
+			attempts += 1
+			_use(effect.socket)
+			_dial(effect.socket, effect.url)
+		"branch":
+			_dial(effect.socket, effect.url)
+		"switch":
+			_use(effect.socket)
+		"close":
+			_close(_sockets, effect.socket)
+		"link":
+			link = effect.state
+			why_offline = effect.get("why", why_offline)
+			_news.append(effect)
+			if link == "offline":
+				# Each sign-in has a session of its own, so this one will not come back to its seats.
+				feed({"type": "stop"})
+		_:
+			_news.append(effect)
+
+
+## Tells what has been queued so far. What the handlers cause waits, so that a call that keeps failing cannot spin.
+func _tell() -> void:
+	for _each in _news.size():
+		if _news.is_empty():
+			return
+		var effect: Dictionary = _news.pop_front()
+		match effect.do:
+			"answer":
+				var answer: Dictionary = effect.answer if effect.answer else {"type": "done"}
+				_settle(effect["call"], answer.merged({"seat_key": effect.seat}) if effect.has("seat") else answer)
+			"refuse":
+				_settle(effect["call"], Refusal.as_error(effect.refusal))
+			"match":
+				match_told.emit(effect.seat, effect.event)
+			"push":
+				pushed.emit(effect.message)
+			"link":
+				link_changed.emit(effect.state, effect.get("why", {}))
+			"renew":
+				renewal_wanted.emit()
+
+
+func _settle(call_id: int, outcome: Dictionary) -> void:
+	var then: Callable = _calls.get(call_id, Callable())
+	_calls.erase(call_id)
+	if then.is_valid():
+		then.call(outcome)
+
+
+func _say(number: int, message: Dictionary) -> void:
+	var frame := Json.write(message).to_utf8_buffer()
+	if frame.size() > session.frame_max and message.type != "session.open":
+		feed({"type": "too_large", "id": message.id})
+	elif _sockets.has(number):
+		_sockets[number].send(frame, WebSocketPeer.WRITE_MODE_TEXT)
+
+
+func _write(frame: PackedByteArray) -> void:
+	if _sockets.has(_current):
+		_sockets[_current].send(frame, WebSocketPeer.WRITE_MODE_BINARY)
+
+
+func _count(match_id: String, n: int) -> void:
+	feed({"type": "heard", "socket": _current, "message": {"type": "match.frame", "match": match_id, "n": n}})
+
+
+func _use(number: int) -> void:
+	_close(_sockets, _current)
+	_current = number
+	receiver.reset()
+
+
+func _dial(number: int, url: String) -> void:
+	var probe: Socket = _probes.get(url)
+	# An open probe is used, because behind a load balancer another socket might reach the silent node again.
+	if probe and probe.is_open and not probe.is_closed:
+		_probes.erase(url)
+		_sockets[number] = probe
+		feed({"type": "connected", "socket": number})
+	else:
+		_sockets[number] = Socket.new(url, tls)
+
+
+func _close(sockets: Dictionary, key: Variant) -> void:
+	if sockets.has(key):
+		sockets[key].close()
+		_closing[sockets[key]] = Time.get_ticks_msec() + _CLOSING_MS
+		sockets.erase(key)
+
+
+func _read(number: int) -> void:
+	var socket: Socket = _sockets.get(number)
+	if not socket:
+		return
+	var was_open := socket.is_open
+	var frames := socket.poll()
+	if socket.is_open and not was_open:
+		feed({"type": "connected", "socket": number})
+	for frame: Variant in frames:
+		if not _sockets.has(number):
+			return
+		var fault := _hear(number, frame)
+		if fault and number == _current:
+			feed({"type": "fault", "error": fault})
+		elif fault:
+			socket.is_closed = true
+		_tell()
+	if socket.is_closed and _sockets.has(number):
+		_close(_sockets, number)
+		feed(_end_of(number, socket))
+
+
+## The engine discards the messages that arrive together with the closing of a socket, such as the push that says why.
+## The reason of the closing stands in for that push.
+func _end_of(number: int, socket: Socket) -> Dictionary:
+	var why := socket.close_reason
+	var push := {}
+	if why in ["banned", "disconnected"]:
+		push = Refusal.error("forbidden", "an operator has ended the session", {why: true})
+	elif why == "going_away" and session.link.is_open:
+		push = {"type": "session.going_away", "reason": "draining"}
+	if push:
+		return {"type": "heard", "socket": number, "message": push}
+	return {"type": "closed", "socket": number, "code": socket.close_code, "reason": why}
+
+
+## Returns what is wrong with the frame, or an empty text.
+func _hear(number: int, frame: Variant) -> String:
+	if frame is PackedByteArray:
+		var is_state: bool = number == _current and not frame.is_empty() and frame[0] == _STATE_FRAME
+		return "" if is_state and receiver.hear_frame(frame) else "a frame of synced state is damaged"
+	var message: Variant = Json.parse(frame)
+	if not (message is Dictionary and message.get("type") is String):
+		return "the server has sent a frame that is not a message"
+	if message.type == "error" and message.get("details") == null:
+		message["details"] = {}
+	if number == _current:
+		receiver.hear_message(message)
+	feed({"type": "heard", "socket": number, "message": message})
+	return ""
+
+
+## Opens the probes that the session wants, and closes the others. One that has failed is not opened again.
+func _probe() -> void:
+	if not session:
+		return
+	var wanted := session.link.lookout.probes
+	for url: String in _probes.keys():
+		if url not in wanted:
+			_close(_probes, url)
+	for url: String in wanted.duplicate():
+		if not _probes.has(url):
+			_probes[url] = Socket.new(url, tls)
+		var probe: Socket = _probes[url]
+		var was_open := probe.is_open
+		probe.poll()
+		if probe.is_open and not was_open:
+			feed({"type": "reached", "url": url})

@@ -1,0 +1,276 @@
+extends RefCounted
+## Who the player is: signs in, starts the session, and renews its tokens.
+##
+## Sign-ins take turns, so the last one wins. Each returns when the session is open, with the message `error` if it
+## cannot be opened.
+
+const AccountCalls := preload("account_calls.gd")
+const AccountStore := preload("account_store.gd")
+const Driver := preload("driver.gd")
+const Refusal := preload("../session/refusal.gd")
+const Waits := preload("waits.gd")
+
+# A sign-in tries each known node, and then so many more sockets, before it says that the server is not there.
+const _SPARE_ATTEMPTS := 2
+
+## `player`, `name`, `access_token`, `refresh_token`, and in `guest` how a guest was made.
+var account := {}
+var calls: AccountCalls
+var store: AccountStore
+
+var _driver: Driver
+## Gives an access token of another issuer, if the player has signed in with one.
+var _token_source := Callable()
+## Grows with each `close`, which ends the sign-ins that are under way.
+var _closes := 0
+var _has_turn := false
+var _is_renewing := false
+## Whether a new guest may take the place of one whose account is gone: only until the session is open.
+var _may_replace := false
+var _guest_name := ""
+
+
+func _init(driver: Driver) -> void:
+	_driver = driver
+	driver.renewal_wanted.connect(_renew_session)
+	driver.link_changed.connect(_hear_link)
+
+
+## Signs in as the stored guest, or as a new one. `who` may have `name` and `device`.
+func as_guest(who: Dictionary) -> Dictionary:
+	return await _in_turn(_find_guest.bind(who))
+
+
+func as_remembered() -> Dictionary:
+	return await _in_turn(_find_remembered)
+
+
+## Signs in by the call `register`, `login` or `provider`.
+func by_call(path: String, body: Dictionary) -> Dictionary:
+	return await _in_turn(_find_by_call.bind(path, body))
+
+
+func by_token(source: Callable) -> Dictionary:
+	return await _in_turn(_find_by_token.bind(source))
+
+
+## Makes an account call with the player's access token, which is renewed once if it has expired.
+func post(path: String, body: Dictionary) -> Dictionary:
+	while await _driver.waits.frame() and _driver.sign_ins > 0:
+		pass
+	if account.is_empty():
+		return Refusal.error("offline", "sign in first")
+	var answer := await calls.post(path, body, account.access_token)
+	# With `provider` it is the provider's token that was refused.
+	if answer.get("code") != "unauthenticated" or answer.details.has("provider"):
+		return answer
+	answer = await _renew()
+	return answer if answer.type == "error" else await calls.post(path, body, account.access_token)
+
+
+## Gives the guest a name and a password.
+func claim(name: String, password: String) -> Dictionary:
+	var answer := await post("claim", {"name": name, "password": password})
+	if answer.type != "error" and answer.get("player") == account.get("player"):
+		_update(_account_of(answer, {"name": name}))
+		_driver.feed({"type": "token", "token": account.access_token})
+	return answer
+
+
+func rename(name: String) -> Dictionary:
+	var answer := await _driver.request("player.rename", {"name": name})
+	if answer.type != "error" and account:
+		_update(_newest().merged({"name": answer.name}, true))
+	return answer
+
+
+## Ends the session, and the sign-ins that are under way.
+func close() -> void:
+	_closes += 1
+	_driver.feed({"type": "stop"})
+
+
+## Ends the session, forgets the account and revokes its tokens.
+func sign_out() -> Dictionary:
+	var old := _newest() if account else store.read()
+	close()
+	account = {}
+	store.swap(old, {})
+	if old.get("refresh_token"):
+		return await calls.post("logout", {"refresh_token": old.refresh_token})
+	await _driver.waits.frame()
+	return {"type": "answer"}
+
+
+## `find` returns the message `error`, or an `account` and perhaps more for the caller.
+func _in_turn(find: Callable) -> Dictionary:
+	var closes := _closes
+	_driver.sign_ins += 1
+	while await _driver.waits.frame() and _has_turn:
+		pass
+	var outcome := Waits.aborted("the sign-in was given up")
+	if closes == _closes and not _driver.waits.is_closed:
+		_has_turn = true
+		var found: Dictionary = await find.call()
+		if found.type == "error":
+			outcome = found
+		elif closes == _closes:
+			outcome = await _open(found)
+		_has_turn = false
+	_driver.sign_ins -= 1
+	return outcome
+
+
+func _open(found: Dictionary) -> Dictionary:
+	var source: Callable = found.get("source", Callable())
+	var is_same: bool = account.get("player") == found.account.player and source == _token_source
+	if found.get("is_new"):
+		store.write(found.account)
+	# The player who plays already keeps their session and their seats.
+	var is_running := is_same and _driver.link != "offline" and _driver.session.link.places == calls.places
+	account = found.account
+	_token_source = source
+	if is_running:
+		_driver.feed({"type": "token", "token": account.access_token})
+		return found
+	_may_replace = true
+	_driver.begin(calls.places, account.access_token)
+	while _driver.link == "retrying" and await _driver.waits.frame():
+		if _driver.link == "retrying" and _driver.attempts > calls.places.all().size() + _SPARE_ATTEMPTS:
+			var silence := AccountCalls.silence(calls.places.current, "is the server running?")
+			_driver.feed({"type": "signed_out", "refusal": silence})
+	_may_replace = false
+	if _driver.waits.is_closed:
+		return Waits.aborted()
+	return found if _driver.link == "online" else Refusal.as_error(_driver.why_offline)
+
+
+func _find_guest(who: Dictionary) -> Dictionary:
+	_guest_name = who.get("name", "")
+	var kept := store.read()
+	if kept.get("guest") is Dictionary:
+		if not who.has("device") or kept.guest.get("device", who.device) == who.device:
+			return {"type": "answer", "account": kept}
+	var found := await _make_guest(who)
+	if found.type != "error" and kept:
+		_report_replaced(kept, found.account, "other")
+	return found
+
+
+func _make_guest(who: Dictionary) -> Dictionary:
+	var answer := await calls.post("guest", who)
+	if answer.type == "error":
+		return answer
+	return {"type": "answer", "is_new": true, "account": _account_of(answer, {"name": who.get("name"), "guest": who})}
+
+
+func _find_remembered() -> Dictionary:
+	var kept := store.read()
+	return {"type": "answer", "account": kept} if kept else Refusal.error("no_account", "no sign-in is remembered")
+
+
+func _find_by_call(path: String, body: Dictionary) -> Dictionary:
+	var answer := await calls.post(path, body)
+	if answer.type == "error":
+		return answer
+	return answer.merged({"is_new": true, "account": _account_of(answer, {"name": body.get("name")})})
+
+
+func _find_by_token(source: Callable) -> Dictionary:
+	var token: Variant = await _driver.waits.outcome_of(_ask_source.bind(source))
+	if token.type == "error":
+		return token
+	return {"type": "answer", "source": source, "account": {"player": "", "access_token": token.access_token}}
+
+
+func _ask_source(then: Callable, source: Callable) -> void:
+	var token: Variant = await source.call() if source.is_valid() else null
+	await _driver.waits.frame()
+	if not then.is_valid():
+		return
+	if token is String and token:
+		then.call({"type": "answer", "access_token": token})
+	else:
+		then.call(Refusal.error("network", "the game's function has returned no access token"))
+
+
+func _renew_session() -> void:
+	var session := _driver.session
+	var old := account
+	var answer := await _renew()
+	# A device gets its guest back, so no other player takes over the session.
+	var may_replace: bool = old.get("guest") is Dictionary and (_may_replace or old.guest.has("device"))
+	if answer.get("code") == "unauthenticated" and may_replace and session == _driver.session:
+		answer = await _make_guest(old.guest.merged({"name": _guest_name} if _guest_name else {}, true))
+		if answer.type != "error" and is_same(old, account):
+			account = answer.account
+			store.write(account)
+			_report_replaced(old, account, "gone")
+	if session != _driver.session:
+		return
+	if answer.type != "error":
+		_driver.feed({"type": "token", "token": account.get("access_token")})
+	elif Refusal.is_temporary(answer):
+		_driver.feed({"type": "token", "token": null})
+	elif _driver.link != "offline":
+		_driver.feed({"type": "signed_out", "refusal": answer})
+
+
+## Gets a fresh access token. An account that the server does not know any more is forgotten.
+func _renew() -> Dictionary:
+	while _is_renewing:
+		if not await _driver.waits.frame():
+			return Waits.aborted()
+	if account.is_empty():
+		return Waits.aborted("the player has signed out")
+	var player: String = account.player
+	var old := _newest()
+	var own_store := store
+	var answer: Dictionary
+	_is_renewing = true
+	if player:
+		answer = await calls.post("refresh", {"refresh_token": old.get("refresh_token")})
+	else:
+		answer = await _driver.waits.outcome_of(_ask_source.bind(_token_source))
+	_is_renewing = false
+	if answer.type != "error":
+		var renewed := _account_of(answer, old)
+		own_store.swap(old, renewed)
+		if account.get("player") != player:
+			return Waits.aborted("another player has signed in")
+		account = renewed
+	elif answer.code == "unauthenticated":
+		own_store.swap(old, {})
+	return answer
+
+
+## Returns the player's account as another process may have renewed it.
+func _newest() -> Dictionary:
+	var kept := store.read()
+	return kept if kept.get("player") == account.player else account
+
+
+func _update(changed: Dictionary) -> void:
+	if store.read().get("player") == changed.player:
+		store.write(changed)
+	account = changed
+
+
+func _hear_link(_state: String, why: Dictionary) -> void:
+	if why and why.details.get("reason") == "signed_out":
+		store.swap(account, {})
+
+
+func _report_replaced(previous: Dictionary, next: Dictionary, why: String) -> void:
+	if previous.player != next.player:
+		var details := {"previous": previous.player, "player": next.player, "why": why}
+		var cause := "the server does not know it" if why == "gone" else "it was another kind of account"
+		_driver.report(Refusal.make("account_replaced", "a new guest replaces the stored account: " + cause, details))
+
+
+static func _account_of(answer: Dictionary, known: Dictionary) -> Dictionary:
+	var made := known.duplicate()
+	for field: String in ["player", "name", "access_token", "refresh_token"]:
+		if answer.get(field) != null:
+			made[field] = answer[field]
+	return made

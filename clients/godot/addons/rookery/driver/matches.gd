@@ -1,0 +1,92 @@
+extends RefCounted
+## The matches that the player has joined: makes their objects, and gives them their events.
+
+signal current_changed
+
+const Driver := preload("driver.gd")
+const Refusal := preload("../session/refusal.gd")
+const Waits := preload("waits.gd")
+
+## The match that was joined last and is not over.
+var current: RookeryMatch
+
+var _driver: Driver
+## The matches that are not over, by the key of their seat.
+var _seated := {}
+## The matches that the game has got, the latest at the end, until their last signal is out.
+var _given: Array[RookeryMatch] = []
+
+
+func _init(driver: Driver) -> void:
+	_driver = driver
+	driver.match_told.connect(_hear)
+
+
+## Sends a request that gives a seat. Returns the answer with its `game_match`, or the message `error`.
+## A match with synced state is returned with its first view.
+func join(type: String, fields: Dictionary, code := "") -> Dictionary:
+	var answer := await _driver.request(type, fields)
+	if answer.type == "error":
+		return answer
+	var game_match: RookeryMatch = _seated.get(answer.seat_key)
+	if game_match and not game_match.is_over:
+		# One object stands for the seat, so one `leave` must give it up.
+		_driver.feed({"type": "leave", "seat": answer.seat_key, "call": 0})
+	else:
+		game_match = RookeryMatch.new(_driver, answer)
+		game_match._finished.connect(_forget.bind(answer.seat_key))
+		_seated[answer.seat_key] = game_match
+	if code:
+		game_match.code = code
+	while game_match._awaits_view() and not game_match.is_over:
+		if not await _driver.waits.frame():
+			break
+	if _driver.waits.is_closed:
+		return Waits.aborted()
+	if game_match._awaits_view():
+		return Refusal.error("match.closed", "the match was over before its first view", game_match._end)
+	_given.erase(game_match)
+	_given.append(game_match)
+	game_match._hold()
+	_choose_current()
+	return {"type": answer.type, "game_match": game_match}
+
+
+## Emits the signals that were held back for the code that awaited a join.
+func poll() -> void:
+	for game_match: RookeryMatch in _given.duplicate():
+		game_match._release()
+		if game_match._is_silent():
+			_given.erase(game_match)
+
+
+## Ends all matches for this client, without a word to the server.
+func abandon(is_told: bool) -> void:
+	set_block_signals(not is_told)
+	for game_match: RookeryMatch in _seated.values():
+		game_match._hear({"is": "over", "why": "left", "result": null}, is_told)
+	set_block_signals(false)
+	if is_told:
+		poll()
+	_given.clear()
+
+
+func _hear(key: int, event: Dictionary) -> void:
+	var game_match: RookeryMatch = _seated.get(key)
+	if game_match:
+		game_match._hear(event)
+
+
+func _forget(key: int) -> void:
+	_seated.erase(key)
+	_choose_current()
+
+
+func _choose_current() -> void:
+	var latest: RookeryMatch = null
+	for game_match in _given:
+		if not game_match.is_over:
+			latest = game_match
+	if latest != current:
+		current = latest
+		current_changed.emit()

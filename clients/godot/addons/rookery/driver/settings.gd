@@ -1,0 +1,60 @@
+extends RefCounted
+## Turns the client's properties and the command line into a server, a trust for TLS and a place for the account.
+
+const AccountCalls := preload("account_calls.gd")
+const AccountStore := preload("account_store.gd")
+const Driver := preload("driver.gd")
+const Identity := preload("identity.gd")
+const InstanceSlot := preload("instance_slot.gd")
+const Places := preload("../session/places.gd")
+const Refusal := preload("../session/refusal.gd")
+
+var _slot: InstanceSlot
+## The settings that were applied last.
+var _applied := []
+
+
+## Returns the value of `--rookery-NAME=VALUE` on the command line, or `otherwise`.
+static func argument(name: String, otherwise: String) -> String:
+	var prefix := "--rookery-%s=" % name
+	for given in OS.get_cmdline_user_args() + OS.get_cmdline_args():
+		if given.begins_with(prefix):
+			return given.trim_prefix(prefix)
+	return otherwise
+
+
+## Makes the next sign-in use the client's settings. Returns the message `error` if they are wrong, or nothing.
+func apply(client: Node, driver: Driver, identity: Identity) -> Dictionary:
+	var typed := argument("url", client.url)
+	var place := Places.normalize(typed)
+	if not place:
+		return Refusal.error("bad_url", '"%s" is not the URL of a server, such as http://127.0.0.1:7700' % typed)
+	var profile := argument("profile", client.profile).strip_edges()
+	var settings := [place, profile, client.remembers_sign_in, client.learns_nodes, client.trusted_certificate]
+	if settings == _applied:
+		return {}
+	var certificate: X509Certificate = client.trusted_certificate
+	var path := argument("ca", "")
+	if path:
+		certificate = X509Certificate.new()
+		if not FileAccess.file_exists(path) or certificate.load(path) != OK:
+			return Refusal.error("bad_certificate", '"%s" is not a file with a certificate in PEM' % path)
+	_applied = settings
+	driver.tls = TLSOptions.client(certificate)
+	identity.calls = AccountCalls.new(driver.waits, Places.new(place, client.learns_nodes), driver.tls)
+	identity.store = _store(place, profile, client.remembers_sign_in)
+	return {}
+
+
+## Frees the instance's slot for another client.
+func release() -> void:
+	_slot = null
+	_applied = []
+
+
+func _store(place: String, profile: String, is_on_disk: bool) -> AccountStore:
+	if profile or not is_on_disk or not OS.is_debug_build() or not OS.has_feature("pc"):
+		return AccountStore.new(place, profile, is_on_disk)
+	if not _slot:
+		_slot = InstanceSlot.new()
+	return AccountStore.new(place, "instance %d" % _slot.number if _slot.number > 1 else "", _slot.number > 0)

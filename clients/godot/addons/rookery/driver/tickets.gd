@@ -1,0 +1,148 @@
+extends RefCounted
+## The player's tickets in queues. A player has one in each queue, so a second call for a queue replaces the first.
+
+const Driver := preload("driver.gd")
+const Matches := preload("matches.gd")
+const Refusal := preload("../session/refusal.gd")
+const Waits := preload("waits.gd")
+
+# How often a match that is `unavailable` is asked for its reserved seat. The other players wait for this one.
+const _JOIN_TRIES := 3
+
+var _driver: Driver
+var _matches: Matches
+var _entries: Array[Entry] = []
+
+
+class Entry:
+	var queue: String
+	## The fields of the join.
+	var how := {}
+	## Empty until the server has answered, and when the ticket is used up.
+	var ticket := ""
+	## The match that was formed.
+	var match_id := ""
+	var is_joining := false
+	## What the call returns, once that is decided.
+	var outcome := {}
+
+	func end(with: Dictionary) -> void:
+		if outcome.is_empty():
+			outcome = with
+
+
+func _init(driver: Driver, matches: Matches) -> void:
+	_driver = driver
+	_matches = matches
+	driver.link_changed.connect(_hear_link)
+
+
+## Waits in a queue, and joins the match that is formed. Returns what `Matches.join` does.
+func wait(fields: Dictionary) -> Dictionary:
+	cancel(fields.queue)
+	var entry := Entry.new()
+	entry.queue = fields.queue
+	if fields.has("ctx"):
+		entry.how["ctx"] = fields.ctx
+		fields.erase("ctx")
+	_entries.append(entry)
+	return await _driver.waits.outcome_of(_run.bind(entry, fields))
+
+
+## Gives up the ticket of a queue, or of all queues. A match that is being joined is not given up.
+func cancel(queue: String) -> void:
+	for entry in _entries:
+		if queue in ["", entry.queue] and not entry.is_joining:
+			entry.end(Waits.aborted("the wait in the queue was cancelled"))
+
+
+## Gives up the tickets before the session ends, because they belong to the player and would outlive it.
+func close() -> void:
+	for entry in _entries:
+		if entry.ticket:
+			_driver.feed({"type": "request", "call": 0, "message": {"type": "queue.leave", "ticket": entry.ticket}})
+			entry.ticket = ""
+	cancel("")
+
+
+## Takes a push of a queue. Returns whether a call waits for its ticket.
+func hear(push: Dictionary) -> bool:
+	for entry in _entries:
+		if entry.ticket != push.get("ticket"):
+			continue
+		if push.type == "queue.matched":
+			entry.match_id = push["match"]
+		elif push.type == "queue.expired":
+			entry.ticket = ""
+			entry.end(Refusal.error("queue.expired", "no match was found in time"))
+		return true
+	return false
+
+
+func _hear_link(_state: String, why: Dictionary) -> void:
+	for entry in _entries:
+		if why and entry.ticket:
+			entry.end(Refusal.as_error(why))
+
+
+## Calls `then` as soon as the outcome is known, even while a request for the ticket has no answer.
+func _run(then: Callable, entry: Entry, fields: Dictionary) -> void:
+	_keep_ticket(entry, fields)
+	while await _driver.waits.frame() and entry.outcome.is_empty():
+		if entry.match_id:
+			await _join(entry)
+			if entry.outcome:
+				break
+	if then.is_valid():
+		then.call(Waits.aborted() if _driver.waits.is_closed else entry.outcome)
+
+
+## Takes a ticket, and gives it up unless it was used. The server may answer a queue's requests in any order, so the
+## entries of a queue take turns.
+func _keep_ticket(entry: Entry, fields: Dictionary) -> void:
+	while _entries.filter(func(other: Entry) -> bool: return other.queue == entry.queue)[0] != entry:
+		if not await _driver.waits.frame():
+			break
+	while entry.outcome.is_empty() and not _driver.waits.is_closed:
+		if entry.ticket or entry.match_id:
+			await _driver.waits.frame()
+			continue
+		var answer := await _driver.request("queue.join", fields)
+		if answer.type != "error":
+			entry.ticket = answer.ticket
+		elif answer.code == "queue.already_waiting" and answer.details.get("match") and fields.get("resume"):
+			# The player has a match from this queue. If that has no seat for them any more, they queue anew.
+			entry.match_id = answer.details["match"]
+			fields["resume"] = false
+		else:
+			entry.end(answer)
+	if entry.ticket:
+		await _driver.request("queue.leave", {"ticket": entry.ticket})
+	_entries.erase(entry)
+
+
+func _join(entry: Entry) -> void:
+	var id := entry.match_id
+	var outcome := {}
+	entry.is_joining = true
+	for _try in _JOIN_TRIES:
+		outcome = await _matches.join("match.join", entry.how.merged({"match": id}))
+		if outcome.get("code") != "unavailable":
+			break
+	entry.is_joining = false
+	var code: String = outcome.get("code", "")
+	# With `forbidden` another instance of the player has the seat, and would lose it with the ticket.
+	if code in ["", "forbidden"]:
+		entry.ticket = ""
+		entry.outcome = outcome
+	elif code.begins_with("match.") and (not entry.ticket or (code != "match.refused" and await _is_waiting(entry))):
+		if entry.match_id == id:
+			entry.match_id = ""
+	else:
+		entry.end(outcome)
+
+
+## A match that is lost before the player comes puts the ticket back into the queue.
+func _is_waiting(entry: Entry) -> bool:
+	var status := await _driver.request("queue.status", {"ticket": entry.ticket})
+	return status.type != "error" and status.state != "expired"

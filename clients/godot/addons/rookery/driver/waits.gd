@@ -1,0 +1,74 @@
+extends RefCounted
+## Everything that the client's coroutines wait for. When the client leaves the tree all waits end here, so that no
+## call hangs, and no suspended coroutine is left in memory.
+
+signal _polled
+
+const Refusal := preload("../session/refusal.gd")
+
+## Whether the client is outside of the tree. Each wait then ends at once.
+var is_closed := true
+
+var _open := {}
+
+
+class Wait:
+	signal ended(outcome: Dictionary)
+
+	func end(outcome: Dictionary) -> void:
+		ended.emit(outcome)
+
+
+## Returns the error of a call that the game has given up or replaced.
+static func aborted(message := "the client has left the scene tree") -> Dictionary:
+	return Refusal.error("aborted", message)
+
+
+## Waits for the next frame. Returns false if there will be none.
+func frame() -> bool:
+	if not is_closed:
+		await _polled
+	return not is_closed
+
+
+## Waits so long by the real clock. Returns false if the client has left the tree.
+func sleep(ms: float) -> bool:
+	var until := Time.get_ticks_msec() + ms
+	while Time.get_ticks_msec() < until and not is_closed:
+		await _polled
+	return not is_closed
+
+
+## Calls `begin` with a callable, and returns the dictionary with which that is called later.
+func outcome_of(begin: Callable) -> Dictionary:
+	if is_closed:
+		return aborted()
+	var wait := Wait.new()
+	_open[wait] = true
+	begin.call(wait.end)
+	var outcome: Dictionary = await wait.ended
+	_open.erase(wait)
+	return outcome
+
+
+func poll() -> void:
+	_polled.emit()
+
+
+## Ends all waits with `aborted`.
+func abort() -> void:
+	for wait: Wait in _open.keys():
+		wait.end(aborted())
+	_polled.emit()
+
+
+## Discards the coroutines that wait. A game that quits has nodes that are outside of the tree already.
+func discard() -> void:
+	var signals: Array[Signal] = [_polled]
+	for wait: Wait in _open:
+		signals.append(wait.ended)
+	for awaited in signals:
+		for connection: Dictionary in awaited.get_connections():
+			if connection.callable.is_valid() and awaited.is_connected(connection.callable):
+				awaited.disconnect(connection.callable)
+	_open.clear()

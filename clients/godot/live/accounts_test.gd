@@ -1,0 +1,88 @@
+extends "live_case.gd"
+
+
+func test_a_guest_is_online_when_the_sign_in_returns() -> void:
+	var client := new_client(" %s/ " % urls[0].replace("http://", "WS://"))
+	var links := record(client.link_changed)
+	var early := start(client.request.bind("session.ping"))
+	await eventually("the early call returns", func() -> bool: return early.size() == 1)
+	fails(early[0], "offline")
+	var again := start(client.sign_in_guest)
+	var waiting := start(client.request.bind("session.ping"))
+	succeeds(await client.sign_in_guest("Ana"))
+	await eventually("a call waits for the sign-in", func() -> bool: return waiting.size() == 1)
+	succeeds(again[0])
+	succeeds(waiting[0])
+	check_equal(links, [RookeryClient.Link.CONNECTING, RookeryClient.Link.ONLINE], "two sign-ins share a session")
+	check_equal(succeeds(await client.rename("Zoë")).value, "Zoë")
+	check_equal(client.player_name, "Zoë")
+	check(absf(client.server_time_ms() - Time.get_unix_time_from_system() * 1000.0) < 1000.0, "the server's time")
+
+
+func test_a_guest_claims_a_password_and_signs_out() -> void:
+	var client := await guest()
+	var player := client.player_id
+	succeeds(await client.claim("Cleo", "a long password"))
+	var kinds: Array = succeeds(await client.account_request("credentials")).value.credentials
+	check(kinds.any(func(way: Dictionary) -> bool: return way.kind == "password"), "the password is listed")
+	succeeds(await client.sign_out())
+	check_equal([client.link, client.player_id], [RookeryClient.Link.OFFLINE, ""])
+	fails(await client.sign_in_remembered(), "no_account")
+	fails(await client.sign_in_with_password("Cleo", "a wrong password"), "unauthenticated")
+	fails(await client.register("Cleo", "another password"), "name.taken")
+	succeeds(await client.sign_in_with_password("Cleo", "a long password"))
+	check_equal(client.player_id, player)
+
+
+func test_a_refused_access_token_is_renewed() -> void:
+	var client := await guest()
+	var player := client.player_id
+	client.close()
+	var store := client._identity.store
+	var old := store.read().merged({"access_token": "expired"}, true)
+	store.write(old)
+	succeeds(await client.sign_in_remembered())
+	check_equal(client.player_id, player)
+	check(store.read().refresh_token != old.refresh_token, "the new refresh token is stored")
+
+
+func test_a_guest_whom_the_server_has_forgotten_is_replaced() -> void:
+	var client := await guest()
+	var player := client.player_id
+	client.close()
+	var store := client._identity.store
+	store.write(store.read().merged({"access_token": "expired", "refresh_token": "unknown"}, true))
+	succeeds(await client.sign_in_guest("Dan"))
+	check(client.player_id != player, "the player is another one")
+	check_equal([client.player_name, reported], ["Dan", ["account_replaced"]])
+
+
+func test_a_token_of_the_game_is_asked_for_again() -> void:
+	var owner_of_token := await guest()
+	var tokens := ["expired", owner_of_token._identity.account.access_token]
+	var client := new_client()
+	succeeds(await client.sign_in_with_token(func() -> String: return tokens.pop_front()))
+	check_equal(client.player_id, owner_of_token.player_id)
+
+
+func test_a_server_that_is_down_gives_a_clear_error() -> void:
+	var down := OS.get_environment("ROOKERY_TEST_DOWN")
+	var client := new_client(down)
+	check(fails(await client.sign_in_guest(), "network").message.contains(down), "the message names the server")
+	client._identity.store.write({"player": "p", "access_token": "a", "guest": {}})
+	check(fails(await client.sign_in_guest(), "network").message.contains(down), "also for a remembered guest")
+	check_equal(client.link, RookeryClient.Link.OFFLINE)
+	client.url = "not a url"
+	fails(await client.sign_in_guest(), "bad_url")
+	client.url = urls[1]
+	succeeds(await client.sign_in_guest())
+
+
+func test_a_banned_player_goes_offline() -> void:
+	var client := await guest()
+	var game_match := (await client.create("tally")).game_match
+	var reasons := record(client.went_offline)
+	order("ban " + client.player_id)
+	await eventually("the session ends", func() -> bool: return reasons.size() == 1 and game_match.is_over)
+	check(fails(reasons[0], "forbidden").details.get("banned") == true, "the reason is the ban")
+	fails(await client.sign_in_guest(), "forbidden")

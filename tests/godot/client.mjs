@@ -1,0 +1,141 @@
+// Runs the Godot client against real nodes: the tests in clients/godot/live, and whole instances of a game.
+//
+// Usage: GODOT=path/to/godot node tests/godot/client.mjs BINARY [FILTER]
+
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import { Cluster, eventually, Node } from "../games/cluster.mjs";
+
+const here = fileURLToPath(new URL(".", import.meta.url));
+const [binary, filter] = [resolve(process.argv[2]), process.argv[3]];
+const dir = mkdtempSync(join(tmpdir(), "rookery-godot-"));
+const COMPLAINT = /^(SCRIPT ERROR|ERROR|WARNING)|Leaked instance|still in use/;
+const RUN_MS = 120_000;
+const children = new Set();
+let [passed, failed] = [0, 0];
+
+async function freePorts(count) {
+  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
+  await Promise.all(servers.map((server) => once(server, "listening")));
+  const ports = servers.map((server) => server.address().port);
+  await Promise.all(servers.map((server) => once(server.close(), "close")));
+  return ports;
+}
+
+/** Starts a script of clients/godot/live. `lines` collects its output, and `hear` gets each line. */
+function godot(script, words, { env = {}, hear = () => {} } = {}) {
+  const options = ["--headless", "--verbose", "--path", join(here, "../../clients/godot"), "-s", `live/${script}.gd`, "--", ...words];
+  const child = spawn(process.env.GODOT ?? "godot", options, {
+    env: { ...process.env, XDG_DATA_HOME: join(dir, "data"), ...env },
+    timeout: RUN_MS,
+  });
+  children.add(child);
+  const lines = [];
+  for (const input of [child.stdout, child.stderr]) {
+    createInterface({ input }).on("line", (line) => lines.push(line) && hear(line));
+  }
+  return { child, lines, ended: once(child, "close") };
+}
+
+/** Starts an instance of a game, and returns it once it has said who it is. */
+async function instance(...words) {
+  const run = godot("instance", words);
+  const said = await eventually("the instance has signed in", () => run.lines.find((line) => line.startsWith("=")));
+  if (!words.includes("--stay")) await run.ended;
+  return { ...run, said: said.slice(1) };
+}
+
+async function test(name, work) {
+  if (filter && !name.includes(filter)) return;
+  try {
+    await work();
+    passed += 1;
+    console.log(`ok   ${name}`);
+  } catch (error) {
+    failed += 1;
+    console.log(`FAIL ${name}\n${error.message}`);
+  }
+}
+
+/** Does what a test asks for by a line that begins with `@`. */
+async function obey(cluster, [verb, subject, match]) {
+  if (verb === "ban") return cluster.nodes[0].ask(`/v1/players/${subject}/ban`, { reason: "a test" });
+  const gateway = cluster.nodes.find(({ name }) => name === subject);
+  await gateway.handOver(match, cluster.nodes.findLast((node) => node !== gateway));
+  await gateway.stop("SIGKILL");
+}
+
+async function runLiveTests(cluster, down) {
+  const env = { ROOKERY_TEST_URLS: cluster.nodes.map(({ client }) => `http://${client}`).join(","), ROOKERY_TEST_DOWN: down };
+  let isComplaint = false;
+  const hear = (line) => {
+    if (line.startsWith("@")) obey(cluster, line.slice(1).split(" ")).catch(console.error);
+    isComplaint = COMPLAINT.test(line) || (isComplaint && line.startsWith(" "));
+    if (isComplaint || /^(ok  |FAIL|     |expected)/.test(line)) console.log(line);
+  };
+  const { lines, ended } = godot("run", filter ? [filter] : [], { env, hear });
+  await ended;
+  const [, good = 0, bad = 1] = lines.join("\n").match(/^(\d+) passed, (\d+) failed$/m) ?? [];
+  passed += Number(good);
+  failed += Number(bad) + Number(lines.some((line) => COMPLAINT.test(line)));
+}
+
+async function startSecureNode(ports) {
+  const subject = ["-subj", "/CN=localhost", "-addext", "subjectAltName=DNS:localhost"];
+  const request = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2", ...subject];
+  execFileSync("openssl", [...request, "-keyout", "key.pem", "-out", "cert.pem"], { cwd: dir, stdio: "pipe" });
+  const node = new Node(binary, dir, "secure", ports);
+  await node.start({ ROOKERY_TLS__CERT: join(dir, "cert.pem"), ROOKERY_TLS__KEY: join(dir, "key.pem") });
+  return node;
+}
+
+const cluster = await Cluster.start(binary, dir, () => ({ ROOKERY_QUEUES__PAIRS__MODULE: "tally" }));
+const [down, ...securePorts] = await freePorts(4);
+const secure = await startSecureNode(securePorts);
+try {
+  copyFileSync(join(here, "client-module.ts"), join(dir, "tally.ts"));
+  execFileSync(binary, ["module", "publish", "tally.ts", "--ops", cluster.nodes[0].ops], { cwd: dir, stdio: "pipe" });
+  const url = `--rookery-url=${cluster.nodes[0].client}`;
+  const PLAYER = /^[0-9a-z]{26}$/;
+
+  await test("each instance is another player, and the same after a restart", async () => {
+    const first = await instance(url, "--stay");
+    const second = await instance(url);
+    for (const { said } of [first, second]) assert.match(said, PLAYER);
+    assert.notEqual(first.said, second.said);
+    assert.equal((await instance(url)).said, second.said);
+    first.child.kill("SIGKILL");
+    await first.ended;
+    assert.equal((await instance(url)).said, first.said);
+    const named = await instance(url, "--rookery-profile=third");
+    assert.match(named.said, PLAYER);
+    assert.ok(![first.said, second.said].includes(named.said), "a profile has its own player");
+  });
+
+  await test("a game that quits in the middle of calls leaks nothing", async () => {
+    const { said, lines, child } = await instance(url, "--busy");
+    assert.match(said, PLAYER);
+    assert.deepEqual([child.exitCode, lines.filter((line) => COMPLAINT.test(line))], [0, []]);
+  });
+
+  await test("TLS needs a trusted certificate", async () => {
+    const secureUrl = `--rookery-url=https://localhost:${securePorts[0]}`;
+    assert.match((await instance(secureUrl)).said, /^network: .*certificate/);
+    assert.match((await instance(secureUrl, `--rookery-ca=${join(dir, "cert.pem")}`)).said, PLAYER);
+  });
+
+  await runLiveTests(cluster, `http://127.0.0.1:${down}`);
+} finally {
+  for (const child of children) child.kill("SIGKILL");
+  await Promise.all([cluster.stop("SIGKILL"), secure.stop("SIGKILL")]);
+  rmSync(dir, { recursive: true });
+}
+console.log(`${passed} passed, ${failed} failed`);
+process.exitCode = failed || !passed ? 1 : 0;
