@@ -1,6 +1,6 @@
 // The module against which tests/godot/client.mjs runs the Godot client.
 
-import { type Context, type Functions, type Leaderboards, type Player, Refusal, type Seat, t } from "rookery";
+import { type Context, type Functions, type Leaderboards, type Player, Refusal, type Seat, type Setup, t } from "rookery";
 
 export const leaderboards = { points: { keep: "best" } } satisfies Leaderboards;
 
@@ -21,12 +21,13 @@ export default class Tally {
   static schema = State;
   state = State.create();
 
-  start(_ctx: Context, params?: { pages?: number }) {
-    for (let page = 0; page < (params?.pages ?? 0); page++) this.state.pages.push(`${page}`.padEnd(1000, "x"));
+  start(_ctx: Context, { params }: Setup) {
+    const pages = (params as { pages?: number } | null)?.pages ?? 0;
+    for (let page = 0; page < pages; page++) this.state.pages.push(`${page}`.padEnd(1000, "x"));
   }
 
-  join(ctx: Context, player: Player) {
-    if (player.data === "rude") throw new Refusal("mind your manners");
+  join(ctx: Context, player: Player, data: unknown) {
+    if (data === "rude") throw new Refusal("mind your manners");
     ctx.send(player.seat, { welcome: player.seat });
   }
 

@@ -3,7 +3,7 @@
 // Usage: GODOT=path/to/godot node tests/godot/client.mjs BINARY [FILTER]
 
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
+import { execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
@@ -11,6 +11,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import { Cluster, eventually, Node } from "../games/cluster.mjs";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
@@ -18,7 +19,9 @@ const [binary, filter] = [resolve(process.argv[2]), process.argv[3]];
 const dir = mkdtempSync(join(tmpdir(), "rookery-godot-"));
 const COMPLAINT = /^(SCRIPT ERROR|ERROR|WARNING)|Leaked instance|still in use/;
 const RUN_MS = 120_000;
+const PLAYER = /^[0-9a-z]{26}$/;
 const children = new Set();
+const nodes = [];
 let [passed, failed] = [0, 0];
 
 async function freePorts(count) {
@@ -66,7 +69,7 @@ async function test(name, work) {
 
 /** Does what a test asks for by a line that begins with `@`. */
 async function obey(cluster, [verb, subject, match]) {
-  if (verb === "ban") return cluster.nodes[0].ask(`/v1/players/${subject}/ban`, { reason: "a test" });
+  if (verb === "ban") return fetch(`http://${cluster.nodes[0].ops}/v1/players/${subject}/ban`, { method: "PUT", body: '{"reason":"a test"}' });
   const gateway = cluster.nodes.find(({ name }) => name === subject);
   await gateway.handOver(match, cluster.nodes.findLast((node) => node !== gateway));
   await gateway.stop("SIGKILL");
@@ -96,45 +99,58 @@ async function startSecureNode(ports) {
   return node;
 }
 
-const cluster = await Cluster.start(binary, dir, () => ({ ROOKERY_QUEUES__PAIRS__MODULE: "tally" }));
-const [down, ...securePorts] = await freePorts(4);
-const secure = await startSecureNode(securePorts);
-try {
-  copyFileSync(join(here, "client-module.ts"), join(dir, "tally.ts"));
-  execFileSync(binary, ["module", "publish", "tally.ts", "--ops", cluster.nodes[0].ops], { cwd: dir, stdio: "pipe" });
-  const url = `--rookery-url=${cluster.nodes[0].client}`;
-  const PLAYER = /^[0-9a-z]{26}$/;
-
-  await test("each instance is another player, and the same after a restart", async () => {
-    const first = await instance(url, "--stay");
-    const second = await instance(url);
-    for (const { said } of [first, second]) assert.match(said, PLAYER);
-    assert.notEqual(first.said, second.said);
-    assert.equal((await instance(url)).said, second.said);
-    first.child.kill("SIGKILL");
-    await first.ended;
-    assert.equal((await instance(url)).said, first.said);
-    const named = await instance(url, "--rookery-profile=third");
-    assert.match(named.said, PLAYER);
-    assert.ok(![first.said, second.said].includes(named.said), "a profile has its own player");
-  });
-
-  await test("a game that quits in the middle of calls leaks nothing", async () => {
-    const { said, lines, child } = await instance(url, "--busy");
-    assert.match(said, PLAYER);
-    assert.deepEqual([child.exitCode, lines.filter((line) => COMPLAINT.test(line))], [0, []]);
-  });
+async function testInstances(ports) {
+  const secure = await startSecureNode(ports);
+  nodes.push(secure);
+  const server = [`--rookery-url=https://localhost:${ports[0]}`, `--rookery-ca=${join(dir, "cert.pem")}`];
 
   await test("TLS needs a trusted certificate", async () => {
-    const secureUrl = `--rookery-url=https://localhost:${securePorts[0]}`;
-    assert.match((await instance(secureUrl)).said, /^network: .*certificate/);
-    assert.match((await instance(secureUrl, `--rookery-ca=${join(dir, "cert.pem")}`)).said, PLAYER);
+    assert.match((await instance(server[0], "--rookery-profile=wary")).said, /^network: .*certificate/);
+  });
+
+  await test("a failure that is ignored or taken for a success prints an error", async () => {
+    const { lines } = await instance(...server, "--rookery-profile=careless", "--careless");
+    const errors = lines.filter((line) => COMPLAINT.test(line));
+    assert.match(errors.join("\n"), /^.*join has failed, and nobody checked.*\n.*value of a failure was read.*module\.not_found\)$/);
+  });
+
+  await test("each instance is another player, and the same after a restart", async () => {
+    const first = await instance(...server, "--stay");
+    const second = await instance(...server);
+    assert.equal((await instance(...server)).said, second.said);
+    first.child.kill("SIGKILL");
+    await first.ended;
+    assert.equal((await instance(...server)).said, first.said);
+    const players = [first, second, await instance(...server, "--rookery-profile=third")].map(({ said }) => said);
+    for (const player of players) assert.match(player, PLAYER);
+    assert.equal(new Set(players).size, 3);
+  });
+}
+
+async function testOnCluster(down) {
+  // Tickets that are left behind in `crowds` never make a match.
+  const queues = { ROOKERY_QUEUES__PAIRS__MODULE: "tally", ROOKERY_QUEUES__CROWDS__MODULE: "tally" };
+  const sizes = { ROOKERY_QUEUES__CROWDS__MIN_PLAYERS: "4", ROOKERY_QUEUES__CROWDS__MAX_PLAYERS: "4" };
+  const cluster = await Cluster.start(binary, dir, () => ({ ...queues, ...sizes }));
+  nodes.push(...cluster.nodes);
+  copyFileSync(join(here, "client-module.ts"), join(dir, "tally.ts"));
+  await promisify(execFile)(binary, ["module", "publish", "tally.ts", "--no-compile", "--ops", cluster.nodes[0].ops], { cwd: dir });
+
+  await test("a game that quits in the middle of calls leaks nothing", async () => {
+    const { said, lines, child } = await instance(`--rookery-url=${cluster.nodes[0].client}`, "--rookery-profile=busy", "--busy");
+    assert.match(said, PLAYER);
+    assert.deepEqual([child.exitCode, lines.filter((line) => COMPLAINT.test(line)).slice(0, 5)], [0, []]);
   });
 
   await runLiveTests(cluster, `http://127.0.0.1:${down}`);
+}
+
+try {
+  const [down, ...securePorts] = await freePorts(4);
+  await Promise.all([testInstances(securePorts), testOnCluster(down)]);
 } finally {
   for (const child of children) child.kill("SIGKILL");
-  await Promise.all([cluster.stop("SIGKILL"), secure.stop("SIGKILL")]);
+  await Promise.all(nodes.map((node) => node.stop("SIGKILL")));
   rmSync(dir, { recursive: true });
 }
 console.log(`${passed} passed, ${failed} failed`);

@@ -1,6 +1,7 @@
 extends SceneTree
 ## One instance of a game. It signs in with the defaults and the command line, and prints the player's id or the error.
 ## With `--stay` it runs until it is killed. With `--busy` it quits in the middle of a match and of several calls.
+## With `--careless` it ignores one failure, and reads the value of another.
 
 
 func _initialize() -> void:
@@ -15,8 +16,12 @@ func _initialize() -> void:
 		game_match.send({"add": 1})
 		game_match.world.send({"add": 1})
 		lobby.send("bye")
-		client.queue("pairs")
+		client.queue("crowds")
+		game_match.leave()
 		client.sign_in_with_password("Nobody", "no password")
 		client.quick("no-such-module")
+	if "--careless" in OS.get_cmdline_user_args():
+		await client.join("no-such-match")
+		print((await client.quick("no-such-module")).game_match)
 	if "--stay" not in OS.get_cmdline_user_args():
 		quit()

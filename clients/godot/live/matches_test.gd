@@ -72,7 +72,7 @@ func test_a_client_that_leaves_the_tree_ends_its_calls_and_keeps_its_seat() -> v
 	var game_match := (await client.create("tally", {"private": true})).game_match
 	var ends := record(game_match.over, 2)
 	var results := [
-		start(client.queue.bind("pairs")),
+		start(client.queue.bind("crowds")),
 		start(client.call_function.bind("tally", "echo")),
 		start(client.sign_in_with_password.bind("Nobody", "no password")),
 	]

@@ -49,12 +49,12 @@ func history(limit := 50, before := 0) -> RookeryResult:
 ## Leaves the channel.
 func leave() -> RookeryResult:
 	if is_closed:
-		return RookeryResult._of("channel.leave", {"type": "done"})
+		return RookeryResult._of("leave", {"type": "done"})
 	_close()
 	return await _ask("channel.leave", {}, "", self)
 
 
-# A suspended method does not keep its own object alive, but its arguments.
+# A suspended method keeps its arguments alive, but not its own object.
 func _ask(type: String, fields: Dictionary, field: String, _kept: RookeryChannel) -> RookeryResult:
 	if _driver.waits.is_closed:
 		await (Engine.get_main_loop() as SceneTree).process_frame

@@ -14,6 +14,7 @@ extends Node
 ##     print(result.message)
 ## [/codeblock]
 ## When the node leaves the tree its socket is closed, and the server keeps the player's seats for the grace period.
+## Calls that are under way then fail with [code]aborted[/code], also when the game quits.
 
 ## [member link] has changed.
 signal link_changed(link: Link)
@@ -384,6 +385,7 @@ func _close_channels() -> void:
 
 
 func _leave_tree() -> void:
+	# When the game quits, the nodes that would hear signals are outside of the tree already.
 	var root := (Engine.get_main_loop() as SceneTree).root
 	var is_quitting := not root or not root.is_inside_tree()
 	_driver.waits.is_closed = true
@@ -391,9 +393,7 @@ func _leave_tree() -> void:
 	_settings.release()
 	link = Link.OFFLINE
 	_matches.abandon(not is_quitting)
-	if is_quitting:
-		_driver.waits.discard()
-	else:
+	if not is_quitting:
 		_close_channels()
-		_driver.waits.abort()
+	_driver.waits.abort()
 	_lists.clear()

@@ -123,11 +123,11 @@ func _in_turn(find: Callable) -> Dictionary:
 
 func _open(found: Dictionary) -> Dictionary:
 	var source: Callable = found.get("source", Callable())
-	var is_same: bool = account.get("player") == found.account.player and source == _token_source
+	var is_same_player: bool = account.get("player") == found.account.player and source == _token_source
 	if found.get("is_new"):
 		store.write(found.account)
 	# The player who plays already keeps their session and their seats.
-	var is_running := is_same and _driver.link != "offline" and _driver.session.link.places == calls.places
+	var is_running := is_same_player and _driver.link != "offline" and _driver.session.link.places == calls.places
 	account = found.account
 	_token_source = source
 	if is_running:
@@ -140,9 +140,10 @@ func _open(found: Dictionary) -> Dictionary:
 			var silence := AccountCalls.silence(calls.places.current, "is the server running?")
 			_driver.feed({"type": "signed_out", "refusal": silence})
 	_may_replace = false
-	if _driver.waits.is_closed:
-		return Waits.aborted()
-	return found if _driver.link == "online" else Refusal.as_error(_driver.why_offline)
+	if _driver.link == "online":
+		return found
+	# The game hears that the link is offline before the call returns.
+	return Refusal.as_error(_driver.why_offline) if await _driver.waits.frame() else Waits.aborted()
 
 
 func _find_guest(who: Dictionary) -> Dictionary:

@@ -1,6 +1,6 @@
 extends RefCounted
 ## Everything that the client's coroutines wait for. When the client leaves the tree all waits end here, so that no
-## call hangs, and no suspended coroutine is left in memory.
+## call hangs. That holds when the game quits too, because the engine leaks the variables of a suspended coroutine.
 
 signal _polled
 
@@ -60,15 +60,3 @@ func abort() -> void:
 	for wait: Wait in _open.keys():
 		wait.end(aborted())
 	_polled.emit()
-
-
-## Discards the coroutines that wait. A game that quits has nodes that are outside of the tree already.
-func discard() -> void:
-	var signals: Array[Signal] = [_polled]
-	for wait: Wait in _open:
-		signals.append(wait.ended)
-	for awaited in signals:
-		for connection: Dictionary in awaited.get_connections():
-			if connection.callable.is_valid() and awaited.is_connected(connection.callable):
-				awaited.disconnect(connection.callable)
-	_open.clear()
