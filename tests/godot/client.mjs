@@ -69,9 +69,13 @@ async function test(name, work) {
 
 /** Does what a test asks for by a line that begins with `@`. */
 async function obey(cluster, [verb, subject, match]) {
-  if (verb === "ban") return fetch(`http://${cluster.nodes[0].ops}/v1/players/${subject}/ban`, { method: "PUT", body: '{"reason":"a test"}' });
+  if (verb === "ban")
+    return fetch(`http://${cluster.nodes[0].ops}/v1/players/${subject}/ban`, { method: "PUT", body: '{"reason":"a test"}' });
   const gateway = cluster.nodes.find(({ name }) => name === subject);
-  await gateway.handOver(match, cluster.nodes.findLast((node) => node !== gateway));
+  await gateway.handOver(
+    match,
+    cluster.nodes.findLast((node) => node !== gateway),
+  );
   await gateway.stop("SIGKILL");
 }
 
@@ -81,7 +85,7 @@ async function runLiveTests(cluster, down) {
   const hear = (line) => {
     if (line.startsWith("@")) obey(cluster, line.slice(1).split(" ")).catch(console.error);
     isComplaint = COMPLAINT.test(line) || (isComplaint && line.startsWith(" "));
-    if (isComplaint || /^(ok  |FAIL|     |expected)/.test(line)) console.log(line);
+    if (isComplaint || /^(ok {2}|FAIL| {5}|expected)/.test(line)) console.log(line);
   };
   const { lines, ended } = godot("run", filter ? [filter] : [], { env, hear });
   await ended;
