@@ -194,7 +194,9 @@ func join(id_or_code: String, options := {}) -> RookeryResult:
 ## [code]password[/code], [code]ctx[/code] and [code]role[/code]. With [code]"code": true[/code] the match is private,
 ## and others join it by its [member RookeryMatch.code]. See [member RookeryResult.game_match].
 func create(module: String, options := {}) -> RookeryResult:
-	return await _call("create", _create.bind(options.duplicate(true).merged({"module": module})), "game_match")
+	return await _call(
+		"create", _create_and_join.bind(options.duplicate(true).merged({"module": module})), "game_match"
+	)
 
 
 ## Enters a world. [param options] may have [code]zone[/code] and [code]ctx[/code].
@@ -306,7 +308,7 @@ func _join(what: String, type: String, fields: Dictionary) -> RookeryResult:
 	return await _call(what, _matches.join.bind(type, fields), "game_match")
 
 
-func _create(fields: Dictionary) -> Dictionary:
+func _create_and_join(fields: Dictionary) -> Dictionary:
 	var how := {}
 	for field: String in ["ctx", "role", "password"]:
 		if fields.has(field):
