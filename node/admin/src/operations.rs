@@ -483,6 +483,10 @@ impl Operations for Operator {
         self.module_schema(reference).await
     }
 
+    async fn input_schema(&self, reference: &str) -> Result<serde_json::Value, Refusal> {
+        self.module_inputs(reference).await
+    }
+
     async fn records(&self, request: RecordRequest) -> Result<RecordPage, Refusal> {
         self.parts.context.check_service(Service::Records)?;
         let wrong = |what: &str| Refusal::new(ErrorCode::BadMessage, what);

@@ -6,8 +6,8 @@ use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::insight::HeldState;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
-use rookery_state::Replica;
 use rookery_state::schema::MANIFEST_KEY;
+use rookery_state::{Replica, inputs};
 use serde_json::Value;
 
 use super::Operator;
@@ -47,6 +47,13 @@ impl Operator {
         let text = manifest.extra.iter().rfind(|(key, _)| key == MANIFEST_KEY);
         let schema = text.and_then(|(_, text)| serde_json::from_str(text).ok());
         schema.ok_or_else(|| not_synced(&manifest.name))
+    }
+
+    pub(super) async fn module_inputs(&self, reference: &str) -> Result<Value, Refusal> {
+        let manifest = self.parts.matches.modules().resolve(reference).await?.manifest;
+        let text = manifest.extra.iter().rfind(|(key, _)| key == inputs::MANIFEST_KEY);
+        let schema = text.and_then(|(_, text)| serde_json::from_str(text).ok());
+        Ok(schema.unwrap_or(Value::Array(Vec::new())))
     }
 }
 

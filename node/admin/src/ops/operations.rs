@@ -65,6 +65,10 @@ pub trait Operations: Send + Sync + 'static {
     fn schema(&self, _reference: &str) -> impl Future<Output = Result<serde_json::Value, Refusal>> + Send {
         async { Err(not_served().await.0) }
     }
+    /// The schema of the packed inputs of a published module.
+    fn input_schema(&self, _reference: &str) -> impl Future<Output = Result<serde_json::Value, Refusal>> + Send {
+        async { Err(not_served().await.0) }
+    }
     fn end_match(&self, target: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
     fn kick(&self, target: &str, request: KickRequest) -> impl Future<Output = Result<(), Refusal>> + Send;
     /// Moves a running match to another node without ending it.

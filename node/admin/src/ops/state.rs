@@ -23,6 +23,13 @@ pub struct StateRequest {
     pub values: Option<bool>,
 }
 
+/// The query of `GET /v1/modules/{name}/schema`.
+#[derive(Debug, Clone, Copy, Deserialize, JsonSchema)]
+struct SchemaRequest {
+    /// With `true` the answer is the schema of the module's packed inputs: a list of their types, which may be empty.
+    inputs: Option<bool>,
+}
+
 /// `GET /v1/matches/{id}/state`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct StateView {
@@ -72,6 +79,7 @@ pub(super) fn api<O: Operations>() -> Api<O> {
                 Class::View,
                 "The schema of a module's synced state",
             )
+            .query::<SchemaRequest>()
             .answer::<Value>(),
             schema::<O>,
         )
@@ -85,6 +93,14 @@ async fn state<O: Operations>(
     Ok(Json(node.state(&target, request?.0).await?))
 }
 
-async fn schema<O: Operations>(State(node): Node<O>, reference: Result<Path<String>, PathRejection>) -> Answer<Value> {
-    Ok(Json(node.schema(&reference?.0).await?))
+async fn schema<O: Operations>(
+    State(node): Node<O>,
+    reference: Result<Path<String>, PathRejection>,
+    request: Result<Query<SchemaRequest>, QueryRejection>,
+) -> Answer<Value> {
+    let (reference, request) = (reference?.0, request?.0);
+    Ok(Json(match request.inputs {
+        Some(true) => node.input_schema(&reference).await?,
+        Some(false) | None => node.schema(&reference).await?,
+    }))
 }
