@@ -1,31 +1,58 @@
-//! Lists the sources of the Rust SDK, and of the crates that its mock host needs, for `src/new/sdk.rs` to embed.
+//! Lists the files that `src/new` embeds: the Rust SDK with the crates that its mock host needs, the add-on for Godot, and its template.
 
 use std::fmt::Write as _;
 use std::path::Path;
 
 /// Each folder of the repository, and its place in a project's copy of the SDK.
-const FOLDERS: [(&str, &str); 6] = [
-    ("wasm-sdk/src", "src"),
-    ("wasm-sdk/wit", "wit"),
-    ("wasm-sdk/derive/src", "derive/src"),
-    ("protocol/src", "protocol/src"),
-    ("rules/src", "rules/src"),
-    ("state/src", "state/src"),
+const SDK: [(&str, &str); 6] = [
+    ("wasm-sdk/src", "src/"),
+    ("wasm-sdk/wit", "wit/"),
+    ("wasm-sdk/derive/src", "derive/src/"),
+    ("protocol/src", "protocol/src/"),
+    ("rules/src", "rules/src/"),
+    ("state/src", "state/src/"),
+];
+
+/// What Godot and `rookery sdk` leave in the template when somebody works on it.
+const LEFT_OUT: [&str; 5] = [
+    ".godot",
+    ".rookery",
+    "godot/addons",
+    "godot/game_state.gd",
+    "godot/game_state.gd.uid",
 ];
 
 fn main() -> std::io::Result<()> {
-    let mut waiting = Vec::from(FOLDERS.map(|(from, to)| (from.to_owned(), to.to_owned())));
+    list("sdk_sources.rs", &SDK, |path| {
+        path.is_dir() || path.extension().is_some_and(|end| end == "rs" || end == "wit")
+    })?;
+    let is_of_godot = |path: &Path| {
+        let is_left_out = LEFT_OUT.iter().any(|end| path.ends_with(end));
+        !is_left_out && (path.is_dir() || std::fs::read_to_string(path).is_ok())
+    };
+    list("godot_add_on.rs", &[("clients/godot/addons/rookery", "")], is_of_godot)?;
+    list("godot_template.rs", &[("typescript/templates/godot", "")], is_of_godot)
+}
+
+/// Writes a slice of the files below `folders`, each with its place and its text.
+fn list(name: &str, folders: &[(&str, &str)], is_wanted: impl Fn(&Path) -> bool) -> std::io::Result<()> {
+    let mut waiting: Vec<_> = folders
+        .iter()
+        .map(|&(from, to)| (from.to_owned(), to.to_owned()))
+        .collect();
     let mut files = Vec::new();
     while let Some((from, to)) = waiting.pop() {
-        let path = Path::new("../..").join(&from);
-        if path.is_dir() {
-            println!("cargo::rerun-if-changed={}", path.display());
-            for entry in path.read_dir()? {
-                let name = entry?.file_name();
-                waiting.push((format!("{from}/{}", name.display()), format!("{to}/{}", name.display())));
+        let folder = Path::new("../..").join(&from);
+        println!("cargo::rerun-if-changed={}", folder.display());
+        for entry in folder.read_dir()? {
+            let entry = entry?;
+            let (path, name) = (entry.path(), entry.file_name());
+            let (from, to) = (format!("{from}/{}", name.display()), format!("{to}{}", name.display()));
+            match is_wanted(&path) {
+                true if path.is_dir() => waiting.push((from, to + "/")),
+                true => files.push((to, from)),
+                false => {}
             }
-        } else if from.ends_with(".rs") || from.ends_with(".wit") {
-            files.push((to, from));
         }
     }
     files.sort();
@@ -34,5 +61,5 @@ fn main() -> std::io::Result<()> {
         writeln!(list, "({to:?}, source!({from:?})),").expect("a string takes any text");
     }
     let out = std::env::var_os("OUT_DIR").expect("Cargo sets it");
-    std::fs::write(Path::new(&out).join("sdk_sources.rs"), format!("&[{list}]"))
+    std::fs::write(Path::new(&out).join(name), format!("&[{list}]"))
 }

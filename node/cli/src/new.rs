@@ -1,11 +1,19 @@
 //! `rookery new` and `rookery sdk`: write a crate of match logic that builds and passes its own tests, and the SDK that it depends on.
-//! The contents are in `new/template.rs` and `new/sdk.rs`, and for TypeScript in `new/project.rs`;
+//! The contents are in `new/template.rs` and `new/sdk.rs`, and for TypeScript in `new/project.rs` and `new/godot.rs`;
 //! this file decides where they go and what is refused.
 //!
 //! The SDK is not on a registry yet. Its sources are embedded in this binary and copied into the crate, so that the
 //! crate builds on any machine and in any directory, with the interface of exactly this version. A path into a clone
 //! would only work on one machine, and a git dependency needs a network and a working server.
 
+/// The text of a file of the repository.
+macro_rules! source {
+    ($path:literal) => {
+        include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../", $path))
+    };
+}
+
+mod godot;
 mod project;
 mod sdk;
 mod template;
@@ -18,16 +26,18 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail};
 use clap::ValueEnum;
+use clap::builder::ArgPredicate;
 use rookery_tools::console::say;
+use rookery_tools::godot::project_in;
 use rookery_tools::script::{self, Script, types, write};
 
-use super::state_types::StateTypes;
+use super::state_types::{self, StateTypes};
 use sdk::Dependency;
 
 /// Write a new game that passes its own tests: a crate of match logic, or a project in TypeScript with its web page.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  rookery new chess --template turn-based\n  rookery new racers --lang ts\n  rookery new eights --template cards\n\nThe same match in C, \
+    after_help = "Example:\n  rookery new chess --template turn-based\n  rookery new racers --lang ts\n  rookery new eights --template cards\n  rookery new laps --client godot\n\nThe same match in C, \
                         AssemblyScript, JavaScript and Python is in examples/languages\nof the repository, each a directory to copy."
 )]
 pub(super) struct New {
@@ -45,9 +55,13 @@ pub(super) struct New {
         default_value_if("template", "cards", "ts"),
         default_value_if("template", "arena", "ts"),
         default_value_if("template", "physics", "ts"),
+        default_value_if("client", ArgPredicate::IsPresent, "ts"),
         ignore_case = true
     )]
     lang: Language,
+    /// Also write a client in this engine, into the folder of its name. The game is the template realtime in TypeScript.
+    #[arg(long, value_enum, ignore_case = true)]
+    client: Option<Client>,
     /// The SDK to depend on instead of the one in this binary: the directory of its sources, or a version on the registry.
     #[arg(long, value_name = "PATH|VERSION")]
     sdk: Option<String>,
@@ -79,11 +93,17 @@ enum Language {
     Ts,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Client {
+    Godot,
+}
+
 /// Replace the SDK's sources in a crate with those of this binary, or write the types beside a script. For a built module with synced state it also writes
-/// the types for clients, into .rookery/state.ts and .rookery/state.rs.
+/// the types for clients, into .rookery/state.ts and .rookery/state.rs. A Godot project in the folder godot gets game_state.gd,
+/// and the add-on if it lacks that.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  rookery sdk chess\n  rookery sdk chess.wasm --out page/state.ts\n  rookery sdk --module chess --out bot/src/state.rs\n  rookery sdk chess --out Assets/State.cs --namespace Chess"
+    after_help = "Example:\n  rookery sdk chess\n  rookery sdk chess.wasm --out page/state.ts\n  rookery sdk --module chess --out bot/src/state.rs\n  rookery sdk chess --out Assets/State.cs --namespace Chess\n  rookery sdk lobby.ts --lang gdscript --class LobbyState"
 )]
 pub(super) struct Sdk {
     /// The directory of the crate or project, the script, or a component.
@@ -112,11 +132,21 @@ pub(super) enum BadArgument {
     NoPath(String),
     #[error("{0} is for {1} only")]
     OnlyFor(&'static str, &'static str),
+    #[error(
+        "--client godot writes the template realtime in TypeScript: leave out {0}. For another game, put a Godot project into \
+         its folder godot and run `rookery sdk`"
+    )]
+    NotForGodot(&'static str),
 }
 
 impl New {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        let is_other_game = self.template.is_some_and(|template| template != Template::Realtime);
         match self.lang {
+            Language::Rust if self.client.is_some() => Err(BadArgument::NotForGodot("--lang").into()),
+            Language::Ts if self.client.is_some() && is_other_game => {
+                Err(BadArgument::NotForGodot("--template").into())
+            }
             Language::Rust if self.template == Some(Template::Cards) => {
                 Err(BadArgument::OnlyFor("--template cards", "TypeScript").into())
             }
@@ -139,6 +169,9 @@ impl New {
         };
         check_empty(&self.path)?;
         project::create(&self.path, &name, self.template.unwrap_or(Template::Realtime))?;
+        if self.client == Some(Client::Godot) {
+            godot::create(&self.path, &name)?;
+        }
         say(format!(
             "{0} is a game in TypeScript. Next:\n  cd {0}",
             self.path.display()
@@ -149,6 +182,9 @@ impl New {
             }
             Some(Template::Physics) => {
                 "  npm install     gets Rapier\n  rookery dev     plays it in a browser, as two players"
+            }
+            _ if self.client == Some(Client::Godot) => {
+                "  rookery dev     runs its server; then import godot/project.godot in Godot 4.3 or newer, and press F5"
             }
             _ => "  rookery dev     plays it in a browser, as two players",
         });
@@ -180,18 +216,31 @@ impl Sdk {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         if self.state_types.are_all(&self.dir) {
             self.state_types.write(&self.dir)?;
+            if let Some(root) = self.state_types.godot_game(&self.dir) {
+                godot::add_missing_add_on(root)?;
+            }
             return Ok(ExitCode::SUCCESS);
         }
         if let Some(script) = Script::at(&self.dir) {
             // A script that is not finished needs its types most. `rookery dev` fills in the name.
             let module = script::read_module_in(script::Mode::Interpreted, &self.dir)
                 .and_then(|component| Ok(script::engine()?.compile(&component)?));
-            let name = module.map(|module| module.manifest().name.clone()).unwrap_or_default();
-            types::write_for(&script, &name, types::LOCAL_SERVER)?;
+            let name = module.as_ref().map_or("", |module| &module.manifest().name);
+            types::write_for(&script, name, types::LOCAL_SERVER)?;
             say(format!(
                 "{} has the types; tsconfig.json must extend the one there",
                 script.root.join(types::DIR).display()
             ));
+            godot::add_missing_add_on(&script.root)?;
+            match module {
+                Ok(module) => state_types::renew_classes(&script.root, module.manifest())?,
+                Err(error) if project_in(&script.root).is_some() => {
+                    return Err(
+                        error.context("the classes for Godot were not written, because the script does not build")
+                    );
+                }
+                Err(_) => {}
+            }
             return Ok(ExitCode::SUCCESS);
         }
         if !self.dir.join("Cargo.toml").is_file() {
@@ -216,6 +265,7 @@ impl Sdk {
             sdk.display(),
             env!("CARGO_PKG_VERSION")
         ));
+        godot::add_missing_add_on(&self.dir)?;
         self.state_types.write_if_built(&self.dir)?;
         Ok(ExitCode::SUCCESS)
     }

@@ -4,12 +4,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use clap::ValueEnum;
+use rookery_runtime::wasm::Manifest;
 use rookery_state::Schema;
-use rookery_state::schema::MANIFEST_KEY;
+use rookery_state::inputs::InputSchema;
 use rookery_tools::console::say;
+use rookery_tools::godot;
 use rookery_tools::operator::{OpsOptions, segment};
 use rookery_tools::script::{self, Script, types};
-use rookery_tools::state_types::{Language, Namespace, source};
+use rookery_tools::state_types::{ClassName, Language, Namespace, Naming, Schemas, source};
 use serde_json::Value;
 
 #[derive(Debug, clap::Args)]
@@ -17,7 +19,7 @@ pub(super) struct StateTypes {
     /// Write only the types of the synced state, in this language.
     #[arg(long, value_enum, ignore_case = true)]
     lang: Option<Language>,
-    /// Write only the types of the synced state, into this file; without --lang its name ends in .ts, .rs or .cs.
+    /// Write only the types of the synced state, into this file; without --lang its name ends in .ts, .rs, .cs or .gd.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Write only the types of this published module's synced state: NAME, or NAME@DIGEST.
@@ -26,6 +28,9 @@ pub(super) struct StateTypes {
     /// The namespace of the types in C#; without it they are in the global one.
     #[arg(long, value_name = "NAME")]
     namespace: Option<Namespace>,
+    /// The name of the class in GDScript, and without --out that of its file; without it GameState, in game_state.gd.
+    #[arg(long, value_name = "NAME")]
+    class: Option<ClassName>,
     #[command(flatten)]
     ops: OpsOptions,
 }
@@ -33,35 +38,36 @@ pub(super) struct StateTypes {
 /// The arguments do not say the language. Nothing was written.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum NoLanguage {
-    #[error("the name of {0} does not end in .ts, .rs or .cs: give --lang")]
+    #[error("the name of {0} does not end in .ts, .rs, .cs or .gd: give --lang")]
     Ending(String),
     #[error("--namespace is for C# only: give --lang csharp, or a file whose name ends in .cs")]
     Namespace,
+    #[error("--class is for GDScript only: give --lang gdscript, or a file whose name ends in .gd")]
+    Class,
 }
 
 impl StateTypes {
     /// Whether the types are all that the command is to write. A component has no SDK beside it.
     pub(super) fn are_all(&self, given: &Path) -> bool {
         let is_component = given.extension().is_some_and(|extension| extension == "wasm");
-        let is_chosen = self.lang.is_some() || self.out.is_some() || self.namespace.is_some();
+        let is_chosen = self.lang.is_some() || self.out.is_some() || self.namespace.is_some() || self.class.is_some();
         is_chosen || self.module.is_some() || self.ops.json || is_component
     }
 
     /// Writes the types of the published module, or else of the crate, project, script or component at `given`.
     pub(super) fn write(&self, given: &Path) -> anyhow::Result<()> {
-        let dir = if given.is_dir() {
-            given
-        } else {
-            given.parent().unwrap_or(given)
-        };
-        let files = self.files(dir)?;
-        let (schema, origin) = match &self.module {
+        let files = self.files(folder_of(given))?;
+        let (schemas, origin) = match &self.module {
             Some(module) => {
-                let schema: Value = self
-                    .ops
-                    .client()?
-                    .get(&format!("/v1/modules/{}/schema", segment(module)))?;
-                (Schema::parse(&schema.to_string())?, module.clone())
+                let with_inputs = files.iter().any(|(_, language)| *language == Language::Gdscript);
+                let (client, path) = (self.ops.client()?, format!("/v1/modules/{}/schema", segment(module)));
+                let state = Schema::parse(&client.get::<Value>(&path)?.to_string())?;
+                let inputs = with_inputs.then(|| client.get::<Value>(&format!("{path}?inputs=true")));
+                // A node of 0.3.0 ignores the query. Its answer is then no schema of inputs.
+                let inputs = inputs
+                    .transpose()?
+                    .and_then(|inputs| InputSchema::parse(&inputs.to_string()).ok());
+                (Schemas { state, inputs }, module.clone())
             }
             None => {
                 let file = match given.is_dir() && Script::at(given).is_none() {
@@ -70,27 +76,38 @@ impl StateTypes {
                 };
                 let origin = file.display().to_string();
                 (
-                    schema_of(&file)?.with_context(|| format!("{origin} has no synced state"))?,
+                    Schemas::of(&manifest_of(&file)?)?.with_context(|| format!("{origin} has no synced state"))?,
                     origin,
                 )
             }
         };
-        self.write_files(&schema, &origin, files)
+        self.write_files(&schemas, &origin, files)
+    }
+
+    /// The folder of the game at `given`, if GDScript goes to its default place there.
+    pub(super) fn godot_game<'a>(&self, given: &'a Path) -> Option<&'a Path> {
+        (self.lang == Some(Language::Gdscript) && self.out.is_none() && !self.ops.json).then(|| folder_of(given))
     }
 
     /// Writes the types of a crate that is built and has synced state, and nothing for any other.
     pub(super) fn write_if_built(&self, dir: &Path) -> anyhow::Result<()> {
         let found = component_of(dir)
             .ok()
-            .and_then(|file| Some((schema_of(&file).ok()??, file)));
-        found.map_or(Ok(()), |(schema, file)| {
-            self.write_files(&schema, &file.display().to_string(), self.files(dir)?)
-        })
+            .and_then(|file| Some((manifest_of(&file).ok()?, file)));
+        let Some((manifest, file)) = found else { return Ok(()) };
+        let Ok(Some(schemas)) = Schemas::of(&manifest) else {
+            return Ok(());
+        };
+        self.write_files(&schemas, &file.display().to_string(), self.files(dir)?)?;
+        renew_classes(dir, &manifest)
     }
 
     fn files(&self, dir: &Path) -> Result<Vec<(PathBuf, Language)>, NoLanguage> {
         let file = |language: Language| {
-            let file = dir.join(types::DIR).join("state").with_extension(language.extension());
+            let file = match godot::project_in(dir).filter(|_| language == Language::Gdscript) {
+                Some(project) => project.join(self.class.clone().unwrap_or_default().file()),
+                None => dir.join(types::DIR).join("state").with_extension(language.extension()),
+            };
             (file, language)
         };
         let files = match (&self.out, self.lang) {
@@ -111,20 +128,51 @@ impl StateTypes {
         if self.namespace.is_some() && files.iter().any(|(_, language)| *language != Language::Csharp) {
             return Err(NoLanguage::Namespace);
         }
+        if self.class.is_some() && files.iter().any(|(_, language)| *language != Language::Gdscript) {
+            return Err(NoLanguage::Class);
+        }
         Ok(files)
     }
 
-    fn write_files(&self, schema: &Schema, origin: &str, files: Vec<(PathBuf, Language)>) -> anyhow::Result<()> {
+    fn write_files(&self, schemas: &Schemas, origin: &str, files: Vec<(PathBuf, Language)>) -> anyhow::Result<()> {
+        let naming = Naming {
+            namespace: self.namespace.clone(),
+            class: self.class.clone(),
+        };
         for (file, language) in files {
-            script::write(&file, source(schema, language, self.namespace.as_ref()))?;
+            let source = source(schemas, language, &naming);
+            match language {
+                Language::Gdscript => godot::write_classes(&file, &source)?,
+                Language::Ts | Language::Rust | Language::Csharp => script::write(&file, source)?,
+            }
             if !self.ops.json {
                 say(format!("{} has the types of the state of {origin}", file.display()));
             }
         }
         if self.ops.json {
-            say(schema.text());
+            say(schemas.state.text());
         }
         Ok(())
+    }
+}
+
+/// Writes the classes of a module into the game's Godot project, if it has one.
+pub(super) fn renew_classes(root: &Path, manifest: &Manifest) -> anyhow::Result<()> {
+    if let Some(file) = godot::keep_current(root, manifest)? {
+        say(format!(
+            "{} has the classes of the state of {}",
+            file.display(),
+            manifest.name
+        ));
+    }
+    Ok(())
+}
+
+fn folder_of(given: &Path) -> &Path {
+    if given.is_dir() {
+        given
+    } else {
+        given.parent().unwrap_or(given)
     }
 }
 
@@ -149,11 +197,10 @@ fn component_of(dir: &Path) -> anyhow::Result<PathBuf> {
     Ok(file)
 }
 
-fn schema_of(file: &Path) -> anyhow::Result<Option<Schema>> {
+fn manifest_of(file: &Path) -> anyhow::Result<Manifest> {
     let module = script::engine()?.compile(&script::read_module_in(script::Mode::Interpreted, file)?);
     let module = module.with_context(|| file.display().to_string())?;
-    let text = module.manifest().extra.iter().rfind(|(key, _)| key == MANIFEST_KEY);
-    Ok(text.map(|(_, text)| Schema::parse(text)).transpose()?)
+    Ok(module.manifest().clone())
 }
 
 #[cfg(test)]
@@ -176,6 +223,11 @@ mod tests {
             ("--lang C# --out a.txt", r#"[("a.txt", Csharp)]"#),
             ("--lang CS --namespace My.game", r#"[(".rookery/state.cs", Csharp)]"#),
             ("--out State.CS", r#"[("State.CS", Csharp)]"#),
+            ("--lang godot", r#"[(".rookery/state.gd", Gdscript)]"#),
+            ("--out a.gd --class Lobby", r#"[("a.gd", Gdscript)]"#),
+            ("--class Lobby", "for GDScript only"),
+            ("--lang gd --class lobby", "a class is named"),
+            ("--lang gd --class RookeryView", "a class is named"),
             ("--out a.txt", "give --lang"),
             ("--out a.ts --namespace Game", "for C# only"),
             ("--namespace Game", "for C# only"),

@@ -24,11 +24,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use rookery_admin::ops::view::Published;
 use rookery_config::Config;
-use rookery_runtime::wasm::{Engine, EngineConfig};
+use rookery_runtime::wasm::{Engine, EngineConfig, Report};
 use rookery_server::{Addresses, Orders};
 use tokio::sync::oneshot;
 
 use crate::console::{ready_line, say};
+use crate::godot;
 use crate::local::listen_for_stop;
 use crate::operator::OpsClient;
 use watch::Watched;
@@ -56,12 +57,13 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
     let mut stop = listen_for_stop()?;
     let orders = Orders::default();
     let (send_ready, is_ready) = oneshot::channel();
-    let publisher = Publisher::new(&config)?;
+    let watched = Watched::new(module);
+    let publisher = Publisher::new(&config, watched.folder())?;
     let ready = |addresses: &Addresses| drop(send_ready.send(addresses.clone()));
     let mut node = std::pin::pin!(rookery_server::run(config, ready, orders.clone()));
     let ended = tokio::select! {
         ended = &mut node => return ended.map_err(hint).and_then(|()| bail!("the node ended by itself")),
-        ended = play(publisher, Watched::new(module), watch, is_ready) => ended,
+        ended = play(publisher, watched, watch, is_ready) => ended,
         _ = stop.next() => Ok(()),
     };
     orders.end.cancel();
@@ -100,6 +102,7 @@ async fn play(
     say(ready_line(&addresses));
     say(format!("open http://{client}/dev"));
     say(format!("console http://{}/console/", addresses.ops));
+    godot::how_to_open(&publisher.root).iter().for_each(say);
     if !watch {
         return std::future::pending().await;
     }
@@ -122,10 +125,12 @@ struct Publisher {
     engine: Engine,
     token: Option<String>,
     client: Option<OpsClient>,
+    /// The folder of the component, which may have a Godot project.
+    root: PathBuf,
 }
 
 impl Publisher {
-    fn new(config: &Config) -> anyhow::Result<Self> {
+    fn new(config: &Config, root: PathBuf) -> anyhow::Result<Self> {
         // The check compiles the component into the node's cache, so the node need not compile it again.
         let caches = EngineConfig {
             cache_dir: Some(config.node.data_dir.join("modules")),
@@ -135,6 +140,7 @@ impl Publisher {
             engine: Engine::with_branch_hints(caches, config.limits.match_memory.bytes(), config.node.branch_hints)?,
             token: rookery_server::ops_token(config).map(str::to_owned),
             client: None,
+            root,
         })
     }
 
@@ -156,6 +162,7 @@ impl Publisher {
         say(release::with_short_digest(&report));
         if report.is_ok() {
             let _: Published = self.client()?.publish(component, None)?;
+            self.write_classes(&report);
         }
         Ok(report.is_ok())
     }
@@ -168,6 +175,16 @@ impl Publisher {
             let report = release::with_short_digest(&report);
             bail!("{report}\nthis version is not played; the matches go on as they are");
         }
-        release::release(self.client()?, component, began, |line, _| say(line)).map(drop)
+        release::release(self.client()?, component, began, |line, _| say(line))?;
+        self.write_classes(&report);
+        Ok(())
+    }
+
+    fn write_classes(&self, report: &Report) {
+        if let Some(manifest) = &report.manifest
+            && let Err(error) = godot::keep_current(&self.root, manifest)
+        {
+            say(format!("warning: {error:#}"));
+        }
     }
 }

@@ -5,6 +5,7 @@ pub mod console;
 pub mod demo;
 pub mod deploy;
 pub mod dev;
+pub mod godot;
 mod local;
 pub mod operator;
 pub mod script;

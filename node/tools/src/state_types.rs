@@ -5,18 +5,26 @@
 //! and all other text stands in escaped literals.
 
 mod csharp;
+mod gdscript;
 mod names;
 mod rust;
 mod typescript;
 
 use std::collections::BTreeSet;
 
+use rookery_runtime::wasm::Manifest;
 use rookery_state::Schema;
-use rookery_state::schema::{FieldKind, KeyKind};
+use rookery_state::inputs::{self, InputSchema};
+use rookery_state::schema::{FieldKind, KeyKind, MANIFEST_KEY};
 use serde_json::{Value, json};
 
 pub use csharp::{BadNamespace, Namespace};
+pub use gdscript::{BadClassName, ClassName};
 use names::{identifier, pascal_case, spelled, unique, words};
+
+/// The comment at the top of each file. `godot.rs` knows the files of earlier versions by it.
+pub(crate) const HEAD: &str =
+    "The synced state of a Rookery module. `rookery sdk` writes this file anew: do not edit it.";
 
 /// A language in which types are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -27,6 +35,8 @@ pub enum Language {
     Rust,
     #[value(aliases = ["cs", "c#"])]
     Csharp,
+    #[value(aliases = ["gd", "godot"])]
+    Gdscript,
 }
 
 impl Language {
@@ -35,24 +45,52 @@ impl Language {
             Self::Ts => "ts",
             Self::Rust => "rs",
             Self::Csharp => "cs",
+            Self::Gdscript => "gd",
         }
     }
 }
 
-/// Returns a file with the type `State`, as clients see it, and the types in it. Only C# has a namespace.
-pub fn source(schema: &Schema, language: Language, namespace: Option<&Namespace>) -> String {
+/// What a module declares of its state and its inputs. Only GDScript has types of inputs.
+#[derive(Debug)]
+pub struct Schemas {
+    pub state: Schema,
+    pub inputs: Option<InputSchema>,
+}
+
+impl Schemas {
+    /// Returns none for a module without synced state.
+    pub fn of(manifest: &Manifest) -> anyhow::Result<Option<Self>> {
+        let text = |key: &str| Some(&manifest.extra.iter().rfind(|(other, _)| other == key)?.1);
+        let state = text(MANIFEST_KEY).map(|text| Schema::parse(text)).transpose()?;
+        let inputs = text(inputs::MANIFEST_KEY).and_then(|text| InputSchema::parse(text).ok());
+        Ok(state.map(|state| Self { state, inputs }))
+    }
+}
+
+/// The names that an author may choose.
+#[derive(Debug, Clone, Default)]
+pub struct Naming {
+    /// For C#.
+    pub namespace: Option<Namespace>,
+    /// For GDScript.
+    pub class: Option<ClassName>,
+}
+
+/// Returns a file with the type `State`, as clients see it, and the types in it.
+pub fn source(schemas: &Schemas, language: Language, naming: &Naming) -> String {
+    let schema = &schemas.state;
     let mut types = Types {
         sets: sets_of(schema),
         ..Types::default()
     };
     types.row(schema, 0, "State");
-    let head = "// The synced state of a Rookery module. `rookery sdk` writes this file anew: do not edit it.\n";
-    head.to_owned()
-        + &match language {
-            Language::Ts => typescript::source(&types.named),
-            Language::Rust => rust::source(&types.named),
-            Language::Csharp => csharp::source(&types.named, namespace),
-        }
+    let body = match language {
+        Language::Ts => typescript::source(&types.named),
+        Language::Rust => rust::source(&types.named),
+        Language::Csharp => csharp::source(&types.named, naming.namespace.as_ref()),
+        Language::Gdscript => return gdscript::source(schemas, types, &naming.class.clone().unwrap_or_default()),
+    };
+    format!("// {HEAD}\n{body}")
 }
 
 /// Returns the tables that are sets. A node keeps only the text of their mark, which docs/reference/state-tables.md describes.
@@ -199,11 +237,11 @@ mod tests {
 
     #[test]
     fn the_types_of_a_schema_with_odd_names_are_the_golden_ones() {
-        let schema = Schema::parse(&std::fs::read_to_string(format!("{GOLDEN}.json")).unwrap()).unwrap();
+        let schema = without_inputs(&std::fs::read_to_string(format!("{GOLDEN}.json")).unwrap());
         for language in [Language::Ts, Language::Rust] {
             check_golden(
                 &format!("{GOLDEN}.{}", language.extension()),
-                &source(&schema, language, None),
+                &source(&schema, language, &Naming::default()),
             );
         }
     }
@@ -214,12 +252,36 @@ mod tests {
         let root = env!("CARGO_MANIFEST_DIR");
         for (schema, name) in [("odd", "Odd"), ("clashes", "Clashes")] {
             let schema = std::fs::read_to_string(format!("{root}/tests/state_types/{schema}.json")).unwrap();
-            let namespace = format!("Rookery.Tests.Generated.{name}").parse().unwrap();
-            let source = source(&Schema::parse(&schema).unwrap(), Language::Csharp, Some(&namespace));
+            let namespace = format!("Rookery.Tests.Generated.{name}").parse().ok();
+            let source = source(
+                &without_inputs(&schema),
+                Language::Csharp,
+                &Naming { namespace, class: None },
+            );
             check_golden(
                 &format!("{root}/../../clients/csharp/Tests/Generated/{name}.g.cs"),
                 &source,
             );
+        }
+    }
+
+    /// The tests of the add-on for Godot run these files. `ClashingState` has the names that are odd in GDScript alone.
+    #[test]
+    fn the_gdscript_types_of_schemas_with_odd_names_are_the_golden_ones() {
+        let root = env!("CARGO_MANIFEST_DIR");
+        let read = |name: &str| std::fs::read_to_string(format!("{root}/tests/state_types/{name}.json")).unwrap();
+        let clashing = Schemas {
+            inputs: Some(InputSchema::parse(&read("gdscript-inputs")).unwrap()),
+            ..without_inputs(&read("gdscript"))
+        };
+        for (schemas, class) in [(without_inputs(&read("odd")), "OddState"), (clashing, "ClashingState")] {
+            let class: ClassName = class.parse().unwrap();
+            let file = format!("{root}/../../clients/godot/tests/generated/{}", class.file());
+            let naming = Naming {
+                namespace: None,
+                class: Some(class),
+            };
+            check_golden(&file, &source(&schemas, Language::Gdscript, &naming));
         }
     }
 
@@ -230,7 +292,7 @@ mod tests {
         let member = || json!({"path": [], "type": "bool", "values": ["set"]});
         let flags = table("flags", "text", json!({"path": [], "type": "bool"}));
         let tables = json!([{"key": "none"}, table("tags", "text", member()), table("ready", "int", member()), flags]);
-        let schema = Schema::parse(&json!({"tables": tables}).to_string()).unwrap();
+        let schema = without_inputs(&json!({"tables": tables}).to_string());
         for (language, expected) in [
             (
                 Language::Ts,
@@ -239,8 +301,15 @@ mod tests {
             (Language::Rust, "BTreeMap<i32, bool>"),
             (Language::Csharp, "StateMap<int, bool>"),
         ] {
-            let source = source(&schema, language, None);
+            let source = source(&schema, language, &Naming::default());
             assert!(source.contains(expected), "{source}");
+        }
+    }
+
+    fn without_inputs(state: &str) -> Schemas {
+        Schemas {
+            state: Schema::parse(state).unwrap(),
+            inputs: None,
         }
     }
 

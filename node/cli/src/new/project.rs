@@ -10,7 +10,7 @@ use serde_json::json;
 use super::Template;
 
 /// The module's name in the templates.
-const NAME: &str = "template-game";
+pub(super) const NAME: &str = "template-game";
 
 const IGNORED: &str = "/.rookery\n/dist\n/node_modules\n/rookery-data\n/*.wasm\n";
 

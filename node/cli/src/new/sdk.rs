@@ -7,12 +7,6 @@ use super::BadArgument;
 /// Where the sources are put in a crate. The directory is hidden, because authors should not change it.
 pub(super) const DIR: &str = ".rookery/sdk";
 
-macro_rules! source {
-    ($path:literal) => {
-        include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../", $path))
-    };
-}
-
 /// The sources by their paths in [`DIR`], as `build.rs` lists them.
 const SOURCES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/sdk_sources.rs"));
 

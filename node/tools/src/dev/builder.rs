@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use anyhow::bail;
 use rookery_protocol::Digest;
-use rookery_runtime::wasm::{Engine, Severity};
+use rookery_runtime::wasm::{Engine, Manifest, Severity};
 use rookery_script::Project;
 
 use super::board::{Module, SharedBoard};
@@ -14,6 +14,7 @@ use super::nodes::Nodes;
 use super::release::release;
 use super::watch::Watched;
 use crate::console::say;
+use crate::godot;
 use crate::script::site::{BOT, Bundler, MAIN, Site};
 use crate::script::{self, Mode, Script, types};
 
@@ -72,6 +73,14 @@ impl Source {
         match self {
             Self::Script { script, .. } => script.root.join(&script.file),
             Self::Component { file, .. } => file.path().into(),
+        }
+    }
+
+    /// The folder of the game, which may have a Godot project.
+    pub(super) fn root(&self) -> PathBuf {
+        match self {
+            Self::Script { script, .. } => script.root.clone(),
+            Self::Component { file, .. } => file.folder(),
         }
     }
 
@@ -222,7 +231,19 @@ impl Builder {
             self.page_read = None;
             self.write_types(index, &name)?;
         }
+        self.write_classes(index, manifest);
         Ok(())
+    }
+
+    /// Keeps the classes of a Godot project current. Of the modules in one directory, they are those of the first.
+    fn write_classes(&self, index: usize, manifest: &Manifest) {
+        let root = self.sources[index].root();
+        let is_beside = |other: &Source| other.root().canonicalize().ok() == root.canonicalize().ok();
+        if !self.sources[..index].iter().any(is_beside)
+            && let Err(error) = godot::keep_current(&root, manifest)
+        {
+            self.board.lock().tell(format!("warning: {error:#}"), true);
+        }
     }
 
     /// Writes the types for a project that has a page or types. Of the scripts in one directory, the first is `rookery/game`.

@@ -17,6 +17,7 @@ use super::outside::OutsidePage;
 use super::settings::Settings;
 use super::view;
 use crate::console::say;
+use crate::godot;
 use crate::local::{Ports, check_free, listen_for_stop};
 use crate::script::Mode;
 use crate::script::site::Site;
@@ -55,6 +56,7 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
         .map(|path| Source::at(path, options.watch, options.mode));
     let sources = sources.collect::<anyhow::Result<Vec<_>>>()?;
     let watching: Vec<String> = sources.iter().filter_map(Source::watching).collect();
+    let godot = sources.iter().find_map(|source| godot::how_to_open(&source.root()));
     let scripts = sources
         .iter()
         .filter_map(Source::script)
@@ -130,7 +132,7 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
         // Programs expect this line right after the one before.
         say(format!("open {url}"));
         say(format!("console http://127.0.0.1:{ops}/console/"));
-        watching.iter().for_each(say);
+        watching.iter().chain(&godot).for_each(say);
         if options.opens_browser {
             rookery_platform::process::open_in_browser(&url);
         }

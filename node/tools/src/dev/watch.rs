@@ -35,6 +35,11 @@ impl Watched {
         &self.path
     }
 
+    pub(super) fn folder(&self) -> PathBuf {
+        let folder = self.path.parent().filter(|folder| !folder.as_os_str().is_empty());
+        folder.unwrap_or(Path::new(".")).into()
+    }
+
     /// Reads the current version.
     pub(super) fn read(&mut self) -> anyhow::Result<Vec<u8>> {
         let missing = || format!("cannot read {}", self.path.display());

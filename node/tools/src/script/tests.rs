@@ -51,7 +51,7 @@ fn the_tests_of_the_sdk_and_of_the_templates_pass() {
     // `physics` needs a package from npm, so tests/browser/ball.mjs runs its tests.
     let games = templates
         .map(|entry| entry.unwrap().path())
-        .filter(|dir| !dir.ends_with("common") && !dir.ends_with("physics"));
+        .filter(|dir| dir.join("match.ts").is_file() && !dir.ends_with("physics"));
     for dir in games.chain([Path::new(SCRIPTS).join("test")]) {
         test(&dir, |line| println!("{line}")).unwrap();
     }

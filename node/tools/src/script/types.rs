@@ -187,7 +187,7 @@ pub fn write_for(script: &Script, name: &str, server: &str) -> anyhow::Result<()
                 "@rookery/client/backend": ["./client/backend.ts"], "@rookery/client/watch": ["./client/watch.ts"],
             },
         },
-        "exclude": ["../dist", "../node_modules"],
+        "exclude": ["../dist", "../node_modules", "../godot"],
     });
     write(&dir.join("tsconfig.json"), format!("{config:#}\n"))?;
     let own = script.root.join("tsconfig.json");

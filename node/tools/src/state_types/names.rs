@@ -1,4 +1,4 @@
-//! Makes identifiers of a schema's names, which C#, Rust and TypeScript all take.
+//! Makes identifiers of a schema's names, which C#, Rust and TypeScript all take. GDScript spells them in ASCII.
 //!
 //! Invariant: names that differ in a letter of any script get identifiers that do not depend on their order, so that a new field cannot
 //! give an identifier another meaning.
