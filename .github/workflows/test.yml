@@ -37,4 +37,6 @@ jobs:
         uses: actions/upload-artifact@v4
         with:
           name: test-logs
-          path: target/test-logs
+          path: |
+            target/test-logs
+            target/godot

@@ -51,7 +51,11 @@ select_changed() {
             node/assets/*) changed+=(rookery-admin rookery-tools) ;;
             clients/typescript/*) steps+=(client lives) changed+=(rookery-tools) ;;
             clients/csharp/*) steps+=(csharp) ;;
-            clients/transcripts/*) steps+=(client csharp) changed+=(rookery-client) ;;
+            # The binary embeds these.
+            clients/godot/addons/* | typescript/templates/godot/*) steps+=(scripts godot packages) changed+=(rookery-cli) ;;
+            clients/godot/tests/generated/*) steps+=(godot) changed+=(rookery-tools) ;;
+            clients/godot/* | tests/godot/* | scripts/checks/godot) steps+=(shell scripts godot) ;;
+            clients/transcripts/*) steps+=(client csharp godot) changed+=(rookery-client) ;;
             scripts/checks/csharp | scripts/tools/unity-metas) steps+=(shell csharp) ;;
             examples/* | tests/guests/* | wasm-sdk/*) steps+=(guests rebuilt) changed+=(rookery-sdk rookery-runtime) ;;
             typescript/load/*) steps+=(client) ;;&
@@ -65,7 +69,7 @@ select_changed() {
             tests/launch/*) steps+=(scripts upgrade slow earlier world lives) changed+=(rookery-tests) ;;
             tests/world/lives*) steps+=(scripts lives) ;;
             tests/world/* | scripts/tools/world) steps+=(shell scripts world lives) ;;
-            tests/browser/*) steps+=(browser csharp) ;;
+            tests/browser/*) steps+=(browser csharp godot) ;;
             fuzz/libfuzzer/* | scripts/fuzz) steps+=(fmt shell fuzz) ;;
             scripts/dist*) steps+=(shell scripts) ;;
             scripts/bench*) steps+=(shell bench) ;;

@@ -36,7 +36,7 @@ build() {
         cargo nextest list --locked "${packages[@]}" --list-type binaries-only --message-format json > "$bin/tests.json" || return
         cargo metadata --locked --format-version 1 --no-deps > "$bin/packages.json" || return
     fi
-    if [ -n "${ROOKERY_BIN:-}" ] && [[ ${steps[*]} =~ ^(csharp|manual|world|lives|online)$ ]]; then
+    if [ -n "${ROOKERY_BIN:-}" ] && [[ ${steps[*]} =~ ^(csharp|godot|manual|world|lives|online)$ ]]; then
         [ "$ROOKERY_BIN" -ef "$bin/rookery" ] || cp --remove-destination "$ROOKERY_BIN" "$bin/rookery" || return
     elif asked cluster measured slow upgrade earlier rebuilt guests types toolchains bench portable "${playing[@]}"; then
         echo 'building the server'

@@ -40,22 +40,25 @@ install_tools() {
     local wanted=()
     ! asked unit cluster portable || wanted+=(promtool:prometheus)
     ! asked cluster measured slow portable || wanted+=(nginx:nginx-light haproxy:haproxy pgbouncer:pgbouncer pebble:pebble ip:iproute2)
-    ! asked unit cluster slow upgrade earlier client csharp scripts types browser packages manual world lives toolchains portable windows || wanted+=(npm:npm)
+    ! asked unit cluster slow upgrade earlier client csharp godot scripts types browser packages manual world lives toolchains portable windows || wanted+=(npm:npm)
     ! asked cluster portable || wanted+=(ssh:openssh-client /usr/sbin/sshd:openssh-server)
     ! asked csharp browser packages manual windows || wanted+=(chromium:chromium)
     ! asked packages || wanted+=(systemd-analyze:systemd zip:zip unzip:unzip)
     ! asked windows || wanted+=(x86_64-w64-mingw32-gcc:gcc-mingw-w64-x86-64-win32 wine:wine wineserver:wine64 zip:zip)
     ! asked online || wanted+=(npm:npm chromium:chromium certutil:libnss3-tools pebble:pebble sshd:openssh-server systemd-nspawn:systemd-container)
     ! asked csharp online kubernetes || wanted+=(openssl:openssl ip:iproute2)
+    ! asked godot || python3 -c 'import ensurepip' 2> /dev/null || wanted+=(python3-venv:python3-venv)
     ! asked shell workflows || wanted+=(shellcheck:shellcheck)
     from_debian "${wanted[@]}" || return
     ! asked unit cluster measured slow upgrade earlier rebuilt sim portable || for_cargo cargo-nextest 0.9.143 || return
     ! asked csharp || install_dotnet || return
+    # The short form exports nothing.
+    ! asked godot || { if [ -n "${is_short:-}" ]; then install_godot; else install_godot template; fi && install_gdtoolkit; } || return
     ! asked workflows || from_conda actionlint 1.7.12 || echo 'actionlint is missing: install it, or micromamba'
     ! asked kubernetes || install_kubernetes || echo 'kube-apiserver, kubectl and etcd are needed: install them, or micromamba'
     ! asked licences || for_cargo cargo-deny 0.19.0 || return
     # Once for all steps, some of which run side by side.
-    if asked slow upgrade earlier client csharp scripts types browser packages manual world lives portable windows && [ ! clients/typescript/node_modules/.package-lock.json -nt clients/typescript/package-lock.json ]; then
+    if asked slow upgrade earlier client csharp godot scripts types browser packages manual world lives portable windows && [ ! clients/typescript/node_modules/.package-lock.json -nt clients/typescript/package-lock.json ]; then
         npm --prefix clients/typescript ci --no-audit --no-fund
     fi
 }
