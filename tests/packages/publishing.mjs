@@ -98,7 +98,7 @@ async function publishesAll(tags) {
   assert.ifError(error);
   assert.deepEqual([...registry.packages.keys()], IN_ORDER);
   for (const published of registry.packages.values()) assert.deepEqual(published["dist-tags"], tags);
-  assert.match(asked, /gh release upload .*macos-aarch64.tar.gz.*windows-x86_64.zip.*SHA256SUMS.*dotnet nuget push/s);
+  assert.match(asked, /gh release upload .*godot.zip.*macos-aarch64.tar.gz.*windows-x86_64.zip.*SHA256SUMS.*dotnet nuget push/s);
   registry.packages.clear();
   return asked;
 }
