@@ -17,7 +17,7 @@ extends Node
 ## Calls that are under way then fail with [code]aborted[/code], also when the game quits.
 
 ## [member link] has changed.
-signal link_changed(link: Link)
+signal link_changed(link: RookeryClient.Link)
 ## The session has ended by itself or by [method close], and the client does not try to come back.
 signal went_offline(why: RookeryResult)
 ## [member current_match] has changed.

@@ -192,8 +192,8 @@ func _apply(input: Variant, stages: Array[Dictionary] = []) -> Dictionary:
 func _check(expected: Dictionary, before: Dictionary) -> void:
 	predictions += 1
 	for id: String in expected:
-		var known: _Motion.Body = _known.get(id)
-		var guess: _Motion.Body = expected[id]
+		var known: _Motion._Body = _known.get(id)
+		var guess: _Motion._Body = expected[id]
 		var is_wrong := not known and not before.has(id)
 		for at in mini(known.values.size(), guess.values.size()) if known else 0:
 			is_wrong = is_wrong or (known.part.stepped[at] and not _Paths.is_equal(guess.values[at], known.values[at]))
@@ -207,7 +207,7 @@ func _follow(bodies: Dictionary) -> Dictionary:
 	var kept := {}
 	var motions := {}
 	for id: String in bodies:
-		var body: _Motion.Body = bodies[id]
+		var body: _Motion._Body = bodies[id]
 		var last: _Motion = _motions.get(id)
 		if last and (last.body.entity == null or last.body.entity == body.entity):
 			kept[id] = last

@@ -21,6 +21,7 @@ signal _submitted(input: Dictionary, settled: Callable)
 
 const _Changes := preload("state/changes.gd")
 const _Clock := preload("state/clock.gd")
+const _Json := preload("driver/json.gd")
 const _Listeners := preload("state/listeners.gd")
 const _Mirror := preload("state/mirror.gd")
 const _Past := preload("state/past.gd")
@@ -239,9 +240,11 @@ func _send(data: Variant, settled: Callable) -> Dictionary:
 	if _is_closed:
 		return {}
 	var own: Variant = data.raw if data is RookeryView else data
-	var input := _receiver.input(
-		_match_id, own.duplicate() if own is PackedByteArray else _Paths.snapshot(own), shown_time
-	)
+	var objection := _Json.objection(own)
+	if objection:
+		push_error("Rookery: the input was not sent: %s" % objection)
+		return {}
+	var input := _receiver.input(_match_id, _Json.copy(own), shown_time)
 	# A prediction that advances after a drawing is drawn anew.
 	_drawn_in = -1
 	_submitted.emit(input, _settle.bind(settled))

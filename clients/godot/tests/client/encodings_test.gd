@@ -1,7 +1,6 @@
 extends "../case.gd"
 
 const Json := preload("res://addons/rookery/driver/json.gd")
-const MsgPack := preload("res://addons/rookery/driver/msgpack.gd")
 
 
 func test_json_is_written_as_the_server_reads_it() -> void:
@@ -37,18 +36,3 @@ func test_what_json_cannot_hold_is_named() -> void:
 	circle.append(circle)
 	check(Json.objection(circle).contains("itself"), "a value that contains itself")
 	circle.clear()
-
-
-func test_message_pack_has_the_bytes_of_the_other_clients() -> void:
-	var cases := [
-		[[null, true, false], "93c0c3c2"],
-		[[127, 128.0, 256, 65536, 1 << 32], "957fcc80cd0100ce00010000cf0000000100000000"],
-		[[-1, -32.0, -33], "93ffe0d3ffffffffffffffdf"],
-		[1.5, "cb3ff8000000000000"],
-		[{&"é": ""}, "81a2c3a9a0"],
-		["a".repeat(32), "d920" + "61".repeat(32)],
-		[PackedByteArray([7]), "c40107"],
-		[range(16), "dc0010000102030405060708090a0b0c0d0e0f"],
-	]
-	for case: Array in cases:
-		check_equal(MsgPack.encode(case[0]).hex_encode(), case[1])

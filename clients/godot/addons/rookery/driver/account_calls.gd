@@ -1,10 +1,10 @@
 extends RefCounted
 ## Posts to `/v1/auth/...` of one node after the other, and repeats a call that a busy node has put off.
 
-const Json := preload("json.gd")
-const Places := preload("../session/places.gd")
-const Refusal := preload("../session/refusal.gd")
-const Waits := preload("waits.gd")
+const _Json := preload("json.gd")
+const _Places := preload("../session/places.gd")
+const _Refusal := preload("../session/refusal.gd")
+const _Waits := preload("waits.gd")
 
 const _ANSWER_MS := 8000
 # A password waits its turn in the node's queue.
@@ -22,13 +22,13 @@ const _PROBLEMS := {
 	HTTPClient.STATUS_DISCONNECTED: "the connection was closed",
 }
 
-var places: Places
+var places: _Places
 
 var _tls: TLSOptions
-var _waits: Waits
+var _waits: _Waits
 
 
-func _init(waits: Waits, known: Places, tls: TLSOptions) -> void:
+func _init(waits: _Waits, known: _Places, tls: TLSOptions) -> void:
 	_waits = waits
 	places = known
 	_tls = tls
@@ -36,15 +36,15 @@ func _init(waits: Waits, known: Places, tls: TLSOptions) -> void:
 
 ## Returns the error for a node that cannot be reached.
 static func silence(place: String, problem: String) -> Dictionary:
-	return Refusal.error("network", "no Rookery server answers at %s: %s" % [place, problem], {"url": place})
+	return _Refusal.error("network", "no Rookery server answers at %s: %s" % [place, problem], {"url": place})
 
 
 ## Returns the answer, with the `type` "answer", or the message `error`. `token` is an access token.
 func post(path: String, body: Dictionary, token := "") -> Dictionary:
 	var last_at := Time.get_ticks_msec() + _PATIENCE_MS
 	var answer := await _post_anywhere(path, body, token)
-	while answer.type == "error" and Refusal.is_temporary(answer):
-		var pause := Refusal.retry_ms(answer, INF) + randf() * _JITTER_MS
+	while answer.type == "error" and _Refusal.is_temporary(answer):
+		var pause := _Refusal.retry_ms(answer, INF) + randf() * _JITTER_MS
 		if Time.get_ticks_msec() + pause >= last_at:
 			break
 		await _waits.sleep(pause)
@@ -67,7 +67,7 @@ func _post_anywhere(path: String, body: Dictionary, token: String) -> Dictionary
 
 
 func _post_at(place: String, path: String, body: Dictionary, token: String) -> Dictionary:
-	var url := Places.split(place)
+	var url := _Places.split(place)
 	var is_secure: bool = url.scheme == "https"
 	var port: int = int(url.port.substr(1)) if url.port else (443 if is_secure else 80)
 	var http := HTTPClient.new()
@@ -81,13 +81,13 @@ func _post_at(place: String, path: String, body: Dictionary, token: String) -> D
 	while left_ms > 0:
 		var before := Time.get_ticks_msec()
 		if not await _waits.frame():
-			return Waits.aborted()
+			return _Waits.aborted()
 		left_ms -= mini(Time.get_ticks_msec() - before, _FRAME_MAX_MS)
 		http.poll()
 		var status := http.get_status()
 		if status == HTTPClient.STATUS_CONNECTED and not is_sent:
 			is_sent = true
-			http.request(HTTPClient.METHOD_POST, url.path + path, headers, Json.write(body))
+			http.request(HTTPClient.METHOD_POST, url.path + path, headers, _Json.write(body))
 		elif status == HTTPClient.STATUS_BODY:
 			bytes.append_array(http.read_response_body_chunk())
 		elif status == HTTPClient.STATUS_CONNECTED:
@@ -98,9 +98,9 @@ func _post_at(place: String, path: String, body: Dictionary, token: String) -> D
 
 
 func _read(place: String, status: int, bytes: PackedByteArray) -> Dictionary:
-	var answer: Variant = Json.parse(bytes.get_string_from_utf8())
+	var answer: Variant = _Json.parse(bytes.get_string_from_utf8())
 	if answer is Dictionary and answer.get("code") is String:
-		var error := Refusal.as_error(answer).merged({"message": "HTTP %d" % status, "details": {}})
+		var error := _Refusal.as_error(answer).merged({"message": "HTTP %d" % status, "details": {}})
 		return error.merged({"is_node_at_fault": true}) if status >= 500 else error
 	if answer is Dictionary and status < 300:
 		return answer.merged({"type": "answer"}, true)

@@ -4,7 +4,7 @@ extends RefCounted
 ## A refresh token works once, and several processes may share the file. So the file is read anew each time, and is
 ## replaced in one step.
 
-const Json := preload("json.gd")
+const _Json := preload("json.gd")
 
 const _FOLDER := "user://rookery"
 
@@ -23,7 +23,7 @@ func _init(place: String, profile: String, is_on_disk: bool) -> void:
 func read() -> Dictionary:
 	if _held or not _path or not FileAccess.file_exists(_path):
 		return _held
-	var account: Variant = Json.parse(FileAccess.get_file_as_string(_path))
+	var account: Variant = _Json.parse(FileAccess.get_file_as_string(_path))
 	if account is Dictionary and account.get("access_token") is String and account.get("player") is String:
 		return account
 	return {}
@@ -54,7 +54,7 @@ func _save(account: Dictionary) -> bool:
 	if file:
 		if OS.get_name() in ["Linux", "macOS"]:
 			FileAccess.set_unix_permissions(draft, FileAccess.UNIX_READ_OWNER | FileAccess.UNIX_WRITE_OWNER)
-		file.store_string(Json.write(account))
+		file.store_string(_Json.write(account))
 		file.close()
 		if DirAccess.rename_absolute(draft, _path) == OK:
 			return true

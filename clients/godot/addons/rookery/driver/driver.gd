@@ -9,14 +9,14 @@ signal pushed(message: Dictionary)
 ## The node has refused the access token.
 signal renewal_wanted
 
-const Json := preload("json.gd")
-const Places := preload("../session/places.gd")
-const Receiver := preload("../state/receiver.gd")
-const Refusal := preload("../session/refusal.gd")
-const ServerClock := preload("../session/server_clock.gd")
-const Session := preload("../session/session.gd")
-const Socket := preload("socket.gd")
-const Waits := preload("waits.gd")
+const _Json := preload("json.gd")
+const _Places := preload("../session/places.gd")
+const _Receiver := preload("../state/receiver.gd")
+const _Refusal := preload("../session/refusal.gd")
+const _ServerClock := preload("../session/server_clock.gd")
+const _Session := preload("../session/session.gd")
+const _Socket := preload("socket.gd")
+const _Waits := preload("waits.gd")
 
 const _STATE_FRAME := 0xc1
 const _GOING_AWAY := 1001
@@ -24,10 +24,10 @@ const _CLOSING_MS := 2000
 # After a longer pause between two polls the connection and the server's time are checked.
 const _PAUSE_S := 2.0
 
-var waits := Waits.new()
-var receiver := Receiver.new()
-var clock := ServerClock.new()
-var session: Session
+var waits := _Waits.new()
+var receiver := _Receiver.new()
+var clock := _ServerClock.new()
+var session: _Session
 var tls: TLSOptions
 ## The session's state, which may be ahead of `link_changed`.
 var link := "offline"
@@ -62,9 +62,9 @@ static func now() -> float:
 
 
 ## Ends the current session, and starts one with this access token.
-func begin(places: Places, token: String) -> void:
+func begin(places: _Places, token: String) -> void:
 	feed({"type": "stop"})
-	session = Session.new(places, randi(), clock)
+	session = _Session.new(places, randi(), clock)
 	attempts = 0
 	for input: Dictionary in [{"type": "state"}, {"type": "token", "token": token}, {"type": "start"}]:
 		feed(input)
@@ -72,7 +72,7 @@ func begin(places: Places, token: String) -> void:
 
 ## Drops the session without ending it, so that the server keeps its seats for the grace period.
 func abandon() -> void:
-	for socket: Socket in _sockets.values() + _probes.values():
+	for socket: _Socket in _sockets.values() + _probes.values():
 		socket.close(_GOING_AWAY)
 	for kept: Variant in [_sockets, _probes, _closing, _calls, _news]:
 		kept.clear()
@@ -102,7 +102,7 @@ func ask(then: Callable, input: Dictionary) -> void:
 	if session:
 		feed(input)
 	else:
-		_news.append({"do": "refuse", "call": _last_call, "refusal": Refusal.make("offline", "sign in first")})
+		_news.append({"do": "refuse", "call": _last_call, "refusal": _Refusal.make("offline", "sign in first")})
 
 
 ## Feeds a call, and returns what `ask` would give to its callable.
@@ -114,11 +114,11 @@ func outcome_of(input: Dictionary) -> Dictionary:
 func request(type: String, fields := {}) -> Dictionary:
 	var message := {"type": type}
 	for field: Variant in fields:
-		var objection := Json.objection(fields[field])
+		var objection := _Json.objection(fields[field])
 		if objection:
 			await waits.frame()
-			return Refusal.error("bad_message", "%s of %s: %s" % [field, type, objection])
-		message.merge({str(field): Json.copy(fields[field])})
+			return _Refusal.error("bad_message", "%s of %s: %s" % [field, type, objection])
+		message.merge({str(field): _Json.copy(fields[field])})
 	while sign_ins > 0 and not waits.is_closed:
 		await waits.frame()
 	return await outcome_of({"type": "request", "message": message})
@@ -126,7 +126,7 @@ func request(type: String, fields := {}) -> Dictionary:
 
 ## Tells the game of an error that belongs to no call.
 func report(refusal: Dictionary) -> void:
-	_news.append({"do": "push", "message": Refusal.as_error(refusal)})
+	_news.append({"do": "push", "message": _Refusal.as_error(refusal)})
 
 
 ## Reads the sockets before it wakes the session, so that a pause of the game is not taken for silence of the server.
@@ -135,7 +135,7 @@ func poll() -> void:
 	for number: int in _sockets.keys():
 		_read(number)
 	_probe()
-	for socket: Socket in _closing.keys():
+	for socket: _Socket in _closing.keys():
 		socket.poll()
 		if socket.is_closed or Time.get_ticks_msec() > _closing[socket]:
 			_closing.erase(socket)
@@ -188,7 +188,7 @@ func _tell() -> void:
 				var answer: Dictionary = effect.answer if effect.answer else {"type": "done"}
 				_settle(effect["call"], answer.merged({"seat_key": effect.seat}) if effect.has("seat") else answer)
 			"refuse":
-				_settle(effect["call"], Refusal.as_error(effect.refusal))
+				_settle(effect["call"], _Refusal.as_error(effect.refusal))
 			"match":
 				match_told.emit(effect.seat, effect.event)
 			"push":
@@ -207,7 +207,7 @@ func _settle(call_id: int, outcome: Dictionary) -> void:
 
 
 func _say(number: int, message: Dictionary) -> void:
-	var frame := Json.write(message).to_utf8_buffer()
+	var frame := _Json.write(message).to_utf8_buffer()
 	if frame.size() > session.frame_max and message.type != "session.open":
 		feed({"type": "too_large", "id": message.id})
 	elif _sockets.has(number):
@@ -230,14 +230,14 @@ func _use(number: int) -> void:
 
 
 func _dial(number: int, url: String) -> void:
-	var probe: Socket = _probes.get(url)
+	var probe: _Socket = _probes.get(url)
 	# An open probe is used, because behind a load balancer another socket might reach the silent node again.
 	if probe and probe.is_open and not probe.is_closed:
 		_probes.erase(url)
 		_sockets[number] = probe
 		feed({"type": "connected", "socket": number})
 	else:
-		_sockets[number] = Socket.new(url, tls)
+		_sockets[number] = _Socket.new(url, tls)
 
 
 func _close(sockets: Dictionary, key: Variant) -> void:
@@ -248,7 +248,7 @@ func _close(sockets: Dictionary, key: Variant) -> void:
 
 
 func _read(number: int) -> void:
-	var socket: Socket = _sockets.get(number)
+	var socket: _Socket = _sockets.get(number)
 	if not socket:
 		return
 	var was_open := socket.is_open
@@ -271,11 +271,11 @@ func _read(number: int) -> void:
 
 ## The engine discards the messages that arrive together with the closing of a socket, such as the push that says why.
 ## The reason of the closing stands in for that push.
-func _end_of(number: int, socket: Socket) -> Dictionary:
+func _end_of(number: int, socket: _Socket) -> Dictionary:
 	var why := socket.close_reason
 	var push := {}
 	if why in ["banned", "disconnected"]:
-		push = Refusal.error("forbidden", "an operator has ended the session", {why: true})
+		push = _Refusal.error("forbidden", "an operator has ended the session", {why: true})
 	elif why == "going_away" and session.link.is_open:
 		push = {"type": "session.going_away", "reason": "draining"}
 	if push:
@@ -288,7 +288,7 @@ func _hear(number: int, frame: Variant) -> String:
 	if frame is PackedByteArray:
 		var is_state: bool = number == _current and not frame.is_empty() and frame[0] == _STATE_FRAME
 		return "" if is_state and receiver.hear_frame(frame) else "a frame of synced state is damaged"
-	var message: Variant = Json.parse(frame)
+	var message: Variant = _Json.parse(frame)
 	if not (message is Dictionary and message.get("type") is String):
 		return "the server has sent a frame that is not a message"
 	if message.type == "error" and message.get("details") == null:
@@ -309,8 +309,8 @@ func _probe() -> void:
 			_close(_probes, url)
 	for url: String in wanted.duplicate():
 		if not _probes.has(url):
-			_probes[url] = Socket.new(url, tls)
-		var probe: Socket = _probes[url]
+			_probes[url] = _Socket.new(url, tls)
+		var probe: _Socket = _probes[url]
 		var was_open := probe.is_open
 		probe.poll()
 		if probe.is_open and not was_open:

@@ -4,21 +4,21 @@ extends RefCounted
 ## Sign-ins take turns, so the last one wins. Each returns when the session is open, with the message `error` if it
 ## cannot be opened.
 
-const AccountCalls := preload("account_calls.gd")
-const AccountStore := preload("account_store.gd")
-const Driver := preload("driver.gd")
-const Refusal := preload("../session/refusal.gd")
-const Waits := preload("waits.gd")
+const _AccountCalls := preload("account_calls.gd")
+const _AccountStore := preload("account_store.gd")
+const _Driver := preload("driver.gd")
+const _Refusal := preload("../session/refusal.gd")
+const _Waits := preload("waits.gd")
 
 # A sign-in tries each known node, and then so many more sockets, before it says that the server is not there.
 const _SPARE_ATTEMPTS := 2
 
 ## `player`, `name`, `access_token`, `refresh_token`, and in `guest` how a guest was made.
 var account := {}
-var calls: AccountCalls
-var store: AccountStore
+var calls: _AccountCalls
+var store: _AccountStore
 
-var _driver: Driver
+var _driver: _Driver
 ## Gives an access token of another issuer, if the player has signed in with one.
 var _token_source := Callable()
 ## Grows with each `close`, which ends the sign-ins that are under way.
@@ -30,7 +30,7 @@ var _may_replace := false
 var _guest_name := ""
 
 
-func _init(driver: Driver) -> void:
+func _init(driver: _Driver) -> void:
 	_driver = driver
 	driver.renewal_wanted.connect(_renew_session)
 	driver.link_changed.connect(_hear_link)
@@ -59,7 +59,7 @@ func post(path: String, body: Dictionary) -> Dictionary:
 	while await _driver.waits.frame() and _driver.sign_ins > 0:
 		pass
 	if account.is_empty():
-		return Refusal.error("offline", "sign in first")
+		return _Refusal.error("offline", "sign in first")
 	var answer := await calls.post(path, body, account.access_token)
 	# With `provider` it is the provider's token that was refused.
 	if answer.get("code") != "unauthenticated" or answer.details.has("provider"):
@@ -108,7 +108,7 @@ func _in_turn(find: Callable) -> Dictionary:
 	_driver.sign_ins += 1
 	while await _driver.waits.frame() and _has_turn:
 		pass
-	var outcome := Waits.aborted("the sign-in was given up")
+	var outcome := _Waits.aborted("the sign-in was given up")
 	if closes == _closes and not _driver.waits.is_closed:
 		_has_turn = true
 		var found: Dictionary = await find.call()
@@ -137,13 +137,13 @@ func _open(found: Dictionary) -> Dictionary:
 	_driver.begin(calls.places, account.access_token)
 	while _driver.link == "retrying" and await _driver.waits.frame():
 		if _driver.link == "retrying" and _driver.attempts > calls.places.all().size() + _SPARE_ATTEMPTS:
-			var silence := AccountCalls.silence(calls.places.current, "is the server running?")
+			var silence := _AccountCalls.silence(calls.places.current, "is the server running?")
 			_driver.feed({"type": "signed_out", "refusal": silence})
 	_may_replace = false
 	if _driver.link == "online":
 		return found
 	# The game hears that the link is offline before the call returns.
-	return Refusal.as_error(_driver.why_offline) if await _driver.waits.frame() else Waits.aborted()
+	return _Refusal.as_error(_driver.why_offline) if await _driver.waits.frame() else _Waits.aborted()
 
 
 func _find_guest(who: Dictionary) -> Dictionary:
@@ -167,7 +167,7 @@ func _make_guest(who: Dictionary) -> Dictionary:
 
 func _find_remembered() -> Dictionary:
 	var kept := store.read()
-	return {"type": "answer", "account": kept} if kept else Refusal.error("no_account", "no sign-in is remembered")
+	return {"type": "answer", "account": kept} if kept else _Refusal.error("no_account", "no sign-in is remembered")
 
 
 func _find_by_call(path: String, body: Dictionary) -> Dictionary:
@@ -192,7 +192,7 @@ func _ask_source(then: Callable, source: Callable) -> void:
 	if token is String and token:
 		then.call({"type": "answer", "access_token": token})
 	else:
-		then.call(Refusal.error("network", "the game's function has returned no access token"))
+		then.call(_Refusal.error("network", "the game's function has returned no access token"))
 
 
 func _renew_session() -> void:
@@ -211,7 +211,7 @@ func _renew_session() -> void:
 		return
 	if answer.type != "error":
 		_driver.feed({"type": "token", "token": account.get("access_token")})
-	elif Refusal.is_temporary(answer):
+	elif _Refusal.is_temporary(answer):
 		_driver.feed({"type": "token", "token": null})
 	elif _driver.link != "offline":
 		_driver.feed({"type": "signed_out", "refusal": answer})
@@ -221,9 +221,9 @@ func _renew_session() -> void:
 func _renew() -> Dictionary:
 	while _is_renewing:
 		if not await _driver.waits.frame():
-			return Waits.aborted()
+			return _Waits.aborted()
 	if account.is_empty():
-		return Waits.aborted("the player has signed out")
+		return _Waits.aborted("the player has signed out")
 	var player: String = account.player
 	var old := _newest()
 	var own_store := store
@@ -238,7 +238,7 @@ func _renew() -> Dictionary:
 		var renewed := _account_of(answer, old)
 		own_store.swap(old, renewed)
 		if account.get("player") != player:
-			return Waits.aborted("another player has signed in")
+			return _Waits.aborted("another player has signed in")
 		account = renewed
 	elif answer.code == "unauthenticated":
 		own_store.swap(old, {})
@@ -266,7 +266,7 @@ func _report_replaced(previous: Dictionary, next: Dictionary, why: String) -> vo
 	if previous.player != next.player:
 		var details := {"previous": previous.player, "player": next.player, "why": why}
 		var cause := "the server does not know it" if why == "gone" else "it was another kind of account"
-		_driver.report(Refusal.make("account_replaced", "a new guest replaces the stored account: " + cause, details))
+		_driver.report(_Refusal.make("account_replaced", "a new guest replaces the stored account: " + cause, details))
 
 
 static func _account_of(answer: Dictionary, known: Dictionary) -> Dictionary:

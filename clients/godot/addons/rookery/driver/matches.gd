@@ -3,21 +3,21 @@ extends RefCounted
 
 signal current_changed
 
-const Driver := preload("driver.gd")
-const Refusal := preload("../session/refusal.gd")
-const Waits := preload("waits.gd")
+const _Driver := preload("driver.gd")
+const _Refusal := preload("../session/refusal.gd")
+const _Waits := preload("waits.gd")
 
 ## The match that was joined last and is not over.
 var current: RookeryMatch
 
-var _driver: Driver
+var _driver: _Driver
 ## The matches that are not over, by the key of their seat.
 var _seated := {}
 ## The matches that the game has got, the latest at the end, until their last signal is out.
 var _given: Array[RookeryMatch] = []
 
 
-func _init(driver: Driver) -> void:
+func _init(driver: _Driver) -> void:
 	_driver = driver
 	driver.match_told.connect(_hear)
 
@@ -42,9 +42,9 @@ func join(type: String, fields: Dictionary, code := "") -> Dictionary:
 		if not await _driver.waits.frame():
 			break
 	if _driver.waits.is_closed:
-		return Waits.aborted()
+		return _Waits.aborted()
 	if game_match._awaits_view():
-		return Refusal.error("match.closed", "the match was over before its first view", game_match._end)
+		return _Refusal.error("match.closed", "the match was over before its first view", game_match._end)
 	_given.erase(game_match)
 	_given.append(game_match)
 	game_match._hold()

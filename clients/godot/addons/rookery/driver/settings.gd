@@ -1,15 +1,15 @@
 extends RefCounted
 ## Turns the client's properties and the command line into a server, a trust for TLS and a place for the account.
 
-const AccountCalls := preload("account_calls.gd")
-const AccountStore := preload("account_store.gd")
-const Driver := preload("driver.gd")
-const Identity := preload("identity.gd")
-const InstanceSlot := preload("instance_slot.gd")
-const Places := preload("../session/places.gd")
-const Refusal := preload("../session/refusal.gd")
+const _AccountCalls := preload("account_calls.gd")
+const _AccountStore := preload("account_store.gd")
+const _Driver := preload("driver.gd")
+const _Identity := preload("identity.gd")
+const _InstanceSlot := preload("instance_slot.gd")
+const _Places := preload("../session/places.gd")
+const _Refusal := preload("../session/refusal.gd")
 
-var _slot: InstanceSlot
+var _slot: _InstanceSlot
 ## The settings that were applied last.
 var _applied := []
 
@@ -24,11 +24,11 @@ static func argument(name: String, otherwise: String) -> String:
 
 
 ## Makes the next sign-in use the client's settings. Returns the message `error` if they are wrong, or nothing.
-func apply(client: Node, driver: Driver, identity: Identity) -> Dictionary:
+func apply(client: Node, driver: _Driver, identity: _Identity) -> Dictionary:
 	var typed := argument("url", client.url)
-	var place := Places.normalize(typed)
+	var place := _Places.normalize(typed)
 	if not place:
-		return Refusal.error("bad_url", '"%s" is not the URL of a server, such as http://127.0.0.1:7700' % typed)
+		return _Refusal.error("bad_url", '"%s" is not the URL of a server, such as http://127.0.0.1:7700' % typed)
 	var profile := argument("profile", client.profile).strip_edges()
 	var settings := [place, profile, client.remembers_sign_in, client.learns_nodes, client.trusted_certificate]
 	if settings == _applied:
@@ -38,10 +38,10 @@ func apply(client: Node, driver: Driver, identity: Identity) -> Dictionary:
 	if path:
 		certificate = X509Certificate.new()
 		if not FileAccess.file_exists(path) or certificate.load(path) != OK:
-			return Refusal.error("bad_certificate", '"%s" is not a file with a certificate in PEM' % path)
+			return _Refusal.error("bad_certificate", '"%s" is not a file with a certificate in PEM' % path)
 	_applied = settings
 	driver.tls = TLSOptions.client(certificate)
-	identity.calls = AccountCalls.new(driver.waits, Places.new(place, client.learns_nodes), driver.tls)
+	identity.calls = _AccountCalls.new(driver.waits, _Places.new(place, client.learns_nodes), driver.tls)
 	identity.store = _store(place, profile, client.remembers_sign_in)
 	return {}
 
@@ -52,9 +52,9 @@ func release() -> void:
 	_applied = []
 
 
-func _store(place: String, profile: String, is_on_disk: bool) -> AccountStore:
+func _store(place: String, profile: String, is_on_disk: bool) -> _AccountStore:
 	if profile or not is_on_disk or not OS.is_debug_build() or not OS.has_feature("pc"):
-		return AccountStore.new(place, profile, is_on_disk)
+		return _AccountStore.new(place, profile, is_on_disk)
 	if not _slot:
-		_slot = InstanceSlot.new()
-	return AccountStore.new(place, "instance %d" % _slot.number if _slot.number > 1 else "", _slot.number > 0)
+		_slot = _InstanceSlot.new()
+	return _AccountStore.new(place, "instance %d" % _slot.number if _slot.number > 1 else "", _slot.number > 0)

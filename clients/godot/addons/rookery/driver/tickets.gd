@@ -1,20 +1,20 @@
 extends RefCounted
 ## The player's tickets in queues. A player has one in each queue, so a second call for a queue replaces the first.
 
-const Driver := preload("driver.gd")
-const Matches := preload("matches.gd")
-const Refusal := preload("../session/refusal.gd")
-const Waits := preload("waits.gd")
+const _Driver := preload("driver.gd")
+const _Matches := preload("matches.gd")
+const _Refusal := preload("../session/refusal.gd")
+const _Waits := preload("waits.gd")
 
 # How often a match that is `unavailable` is asked for its reserved seat. The other players wait for this one.
 const _JOIN_TRIES := 3
 
-var _driver: Driver
-var _matches: Matches
-var _entries: Array[Entry] = []
+var _driver: _Driver
+var _matches: _Matches
+var _entries: Array[_Entry] = []
 
 
-class Entry:
+class _Entry:
 	var queue: String
 	## The fields of the join.
 	var how := {}
@@ -31,7 +31,7 @@ class Entry:
 			outcome = with
 
 
-func _init(driver: Driver, matches: Matches) -> void:
+func _init(driver: _Driver, matches: _Matches) -> void:
 	_driver = driver
 	_matches = matches
 	driver.link_changed.connect(_hear_link)
@@ -40,7 +40,7 @@ func _init(driver: Driver, matches: Matches) -> void:
 ## Waits in a queue, and joins the match that is formed. Returns what `Matches.join` does.
 func wait(fields: Dictionary) -> Dictionary:
 	cancel(fields.queue)
-	var entry := Entry.new()
+	var entry := _Entry.new()
 	entry.queue = fields.queue
 	if fields.has("ctx"):
 		entry.how["ctx"] = fields.ctx
@@ -53,7 +53,7 @@ func wait(fields: Dictionary) -> Dictionary:
 func cancel(queue: String) -> void:
 	for entry in _entries:
 		if queue in ["", entry.queue] and not entry.is_joining:
-			entry.end(Waits.aborted("the wait in the queue was cancelled"))
+			entry.end(_Waits.aborted("the wait in the queue was cancelled"))
 
 
 ## Gives up the tickets before the session ends, because they belong to the player and would outlive it.
@@ -74,7 +74,7 @@ func hear(push: Dictionary) -> bool:
 			entry.match_id = push["match"]
 		elif push.type == "queue.expired":
 			entry.ticket = ""
-			entry.end(Refusal.error("queue.expired", "no match was found in time"))
+			entry.end(_Refusal.error("queue.expired", "no match was found in time"))
 		return true
 	return false
 
@@ -82,11 +82,11 @@ func hear(push: Dictionary) -> bool:
 func _hear_link(_state: String, why: Dictionary) -> void:
 	for entry in _entries:
 		if why and entry.ticket:
-			entry.end(Refusal.as_error(why))
+			entry.end(_Refusal.as_error(why))
 
 
 ## Calls `then` as soon as the outcome is known, even while a request for the ticket has no answer.
-func _run(then: Callable, entry: Entry, fields: Dictionary) -> void:
+func _run(then: Callable, entry: _Entry, fields: Dictionary) -> void:
 	_keep_ticket(entry, fields)
 	while await _driver.waits.frame() and entry.outcome.is_empty():
 		if entry.match_id:
@@ -94,13 +94,13 @@ func _run(then: Callable, entry: Entry, fields: Dictionary) -> void:
 			if entry.outcome:
 				break
 	if then.is_valid():
-		then.call(Waits.aborted() if _driver.waits.is_closed else entry.outcome)
+		then.call(_Waits.aborted() if _driver.waits.is_closed else entry.outcome)
 
 
 ## Takes a ticket, and gives it up unless it was used. The server may answer a queue's requests in any order, so the
 ## entries of a queue take turns.
-func _keep_ticket(entry: Entry, fields: Dictionary) -> void:
-	while _entries.filter(func(other: Entry) -> bool: return other.queue == entry.queue)[0] != entry:
+func _keep_ticket(entry: _Entry, fields: Dictionary) -> void:
+	while _entries.filter(func(other: _Entry) -> bool: return other.queue == entry.queue)[0] != entry:
 		if not await _driver.waits.frame():
 			break
 	while entry.outcome.is_empty() and not _driver.waits.is_closed:
@@ -121,7 +121,7 @@ func _keep_ticket(entry: Entry, fields: Dictionary) -> void:
 	_entries.erase(entry)
 
 
-func _join(entry: Entry) -> void:
+func _join(entry: _Entry) -> void:
 	var id := entry.match_id
 	var outcome := {}
 	entry.is_joining = true
@@ -143,6 +143,6 @@ func _join(entry: Entry) -> void:
 
 
 ## A match that is lost before the player comes puts the ticket back into the queue.
-func _is_waiting(entry: Entry) -> bool:
+func _is_waiting(entry: _Entry) -> bool:
 	var status := await _driver.request("queue.status", {"ticket": entry.ticket})
 	return status.type != "error" and status.state != "expired"

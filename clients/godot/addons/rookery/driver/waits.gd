@@ -4,7 +4,7 @@ extends RefCounted
 
 signal _polled
 
-const Refusal := preload("../session/refusal.gd")
+const _Refusal := preload("../session/refusal.gd")
 
 ## Whether the client is outside of the tree. Each wait then ends at once.
 var is_closed := true
@@ -12,7 +12,7 @@ var is_closed := true
 var _open := {}
 
 
-class Wait:
+class _Wait:
 	signal ended(outcome: Dictionary)
 
 	func end(outcome: Dictionary) -> void:
@@ -21,7 +21,7 @@ class Wait:
 
 ## Returns the error of a call that the game has given up or replaced.
 static func aborted(message := "the client has left the scene tree") -> Dictionary:
-	return Refusal.error("aborted", message)
+	return _Refusal.error("aborted", message)
 
 
 ## Waits for the next frame. Returns false if there will be none.
@@ -43,7 +43,7 @@ func sleep(ms: float) -> bool:
 func outcome_of(begin: Callable) -> Dictionary:
 	if is_closed:
 		return aborted()
-	var wait := Wait.new()
+	var wait := _Wait.new()
 	_open[wait] = true
 	begin.call(wait.end)
 	var outcome: Dictionary = await wait.ended
@@ -57,6 +57,6 @@ func poll() -> void:
 
 ## Ends all waits with `aborted`.
 func abort() -> void:
-	for wait: Wait in _open.keys():
+	for wait: _Wait in _open.keys():
 		wait.end(aborted())
 	_polled.emit()

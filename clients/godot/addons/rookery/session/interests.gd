@@ -2,7 +2,7 @@ extends RefCounted
 ## What the session follows beside its seats, and asks for again on each connection: channels, presence, tickets, and
 ## the results of matches that are not settled yet.
 
-const Outbox := preload("outbox.gd")
+const _Outbox := preload("outbox.gd")
 
 ## The number of the last line that was heard, by channel.
 var channels := {}
@@ -12,13 +12,13 @@ var unconfirmed := {}
 ## `channel.joined`.
 var has_overlapped := false
 
-var _out: Outbox
+var _out: _Outbox
 var _watched := {}
 var _status: Variant = null
 var _tickets := {}
 
 
-func _init(out: Outbox) -> void:
+func _init(out: _Outbox) -> void:
 	_out = out
 
 

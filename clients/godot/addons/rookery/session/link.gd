@@ -4,10 +4,10 @@ extends RefCounted
 
 ## `WAITING` is the pause before an attempt. `CONNECTING` lasts until the session is open. During `RENEWING` the
 ## driver fetches a new access token.
-enum Phase { STOPPED, WAITING, CONNECTING, RENEWING, OPEN }
+enum _Phase { STOPPED, WAITING, CONNECTING, RENEWING, OPEN }
 
-const Lookout := preload("lookout.gd")
-const Places := preload("places.gd")
+const _Lookout := preload("lookout.gd")
+const _Places := preload("places.gd")
 
 const _CONNECT_MS := 6000.0
 const _RENEW_MS := 20_000.0
@@ -23,14 +23,14 @@ const _PROBE_MS := 1500.0
 # A wake-up that is this late was held back by the system, and so was perhaps what the server said.
 const _LATE_MS := 1200.0
 
-var phase := Phase.STOPPED
+var phase := _Phase.STOPPED
 ## The number of the current socket. What is heard of others is old.
 var socket := 0
-var places: Places
-var lookout: Lookout
+var places: _Places
+var lookout: _Lookout
 var is_open: bool:
 	get:
-		return phase == Phase.OPEN
+		return phase == _Phase.OPEN
 ## Whether a node has drained and no other has taken the session: the server has stopped, and parked its matches.
 var is_parked: bool:
 	get:
@@ -46,9 +46,9 @@ var _every_ms := 0.0
 var _seed: int
 
 
-func _init(known: Places, jitter_seed: int) -> void:
+func _init(known: _Places, jitter_seed: int) -> void:
 	places = known
-	lookout = Lookout.new(known)
+	lookout = _Lookout.new(known)
 	_seed = jitter_seed & 0xffffffff
 
 
@@ -62,24 +62,24 @@ func next_wake(is_seated: bool) -> float:
 
 
 func start(now: float) -> void:
-	if phase == Phase.STOPPED:
+	if phase == _Phase.STOPPED:
 		_attempts = 0
-		_enter(Phase.WAITING, now)
+		_enter(_Phase.WAITING, now)
 
 
 func stop() -> void:
-	_enter(Phase.STOPPED, INF)
+	_enter(_Phase.STOPPED, INF)
 	socket = number()
 
 
 ## Tries the same node again at once.
 func retry(now: float) -> void:
-	_enter(Phase.WAITING, now)
+	_enter(_Phase.WAITING, now)
 
 
 ## Returns the number of the socket that the driver opens now.
 func connecting(now: float) -> int:
-	_enter(Phase.CONNECTING, now + _CONNECT_MS)
+	_enter(_Phase.CONNECTING, now + _CONNECT_MS)
 	socket = number()
 	return socket
 
@@ -98,7 +98,7 @@ func adopt(now: float, other: int, url: String) -> void:
 
 
 func renewing(now: float) -> void:
-	_enter(Phase.RENEWING, now + _RENEW_MS)
+	_enter(_Phase.RENEWING, now + _RENEW_MS)
 
 
 func opened(now: float, heartbeat_ms: float, nodes: Array) -> void:
@@ -106,7 +106,7 @@ func opened(now: float, heartbeat_ms: float, nodes: Array) -> void:
 	_attempts = 0
 	_attempts_left = INF
 	_heartbeat_ms = heartbeat_ms
-	phase = Phase.OPEN
+	phase = _Phase.OPEN
 	heard(now)
 
 
@@ -136,15 +136,15 @@ func lost(now: float, at_least_ms := 0.0) -> void:
 	# Each node is tried once before the pauses grow.
 	var rounds := floorf(float(_attempts) / places.all().size())
 	var pause := minf(_FIRST_RETRY_MS * pow(2.0, rounds), _PARKED_RETRY_MS if is_parked else _LAST_RETRY_MS)
-	_enter(Phase.WAITING, now + maxf(at_least_ms, pause * (_chance() if was_open else 0.5 + _chance() / 2.0)))
+	_enter(_Phase.WAITING, now + maxf(at_least_ms, pause * (_chance() if was_open else 0.5 + _chance() / 2.0)))
 
 
 ## Finds out at once how things are, because the network may have changed or the game has slept.
 func hint(now: float) -> void:
-	if phase == Phase.WAITING:
+	if phase == _Phase.WAITING:
 		_attempts = 0
 		_due_at = now
-	elif phase == Phase.CONNECTING:
+	elif phase == _Phase.CONNECTING:
 		_due_at = minf(_due_at, now + _CONNECT_MS / 2.0)
 	elif is_open:
 		_pings = maxi(_pings, _PINGS_MAX - 2)
@@ -166,7 +166,7 @@ func wake(now: float, is_seated: bool) -> String:
 func _due(now: float) -> String:
 	if now < _due_at:
 		return ""
-	if phase == Phase.WAITING:
+	if phase == _Phase.WAITING:
 		return "connect"
 	# Time alone proves nothing, since the game may have slept. After a late wake-up one more ping is sent.
 	if not is_open or _pings >= _PINGS_MAX + int(now > _due_at + _LATE_MS):
@@ -176,7 +176,7 @@ func _due(now: float) -> String:
 	return "ping"
 
 
-func _enter(next: Phase, due_at: float) -> void:
+func _enter(next: _Phase, due_at: float) -> void:
 	lookout.stop()
 	phase = next
 	_due_at = due_at

@@ -4,7 +4,7 @@ extends RefCounted
 ## Silence alone proves little, since the client's own network may be away. So when a ping has no answer, sockets to
 ## other nodes are opened, and the session moves only if one of them opens while the silence lasts.
 
-const Places := preload("places.gd")
+const _Places := preload("places.gd")
 
 # The silence after which a ping is sent: while the player has a seat to lose, and while an answer is due.
 const _SEATED_MS := 2000.0
@@ -20,7 +20,7 @@ const _CONFIRM_MS := 250.0
 ## The URLs to which the driver holds silent sockets beside the session's.
 var probes: Array[String] = []
 
-var _places: Places
+var _places: _Places
 var _heard_at := INF
 var _asked_at := INF
 var _pinged_at := INF
@@ -30,7 +30,7 @@ var _slow_ms := 0.0
 var _slow_until := 0.0
 
 
-func _init(places: Places) -> void:
+func _init(places: _Places) -> void:
 	_places = places
 
 

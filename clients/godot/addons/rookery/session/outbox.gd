@@ -2,13 +2,13 @@ extends RefCounted
 ## What the parts of a session share: the time of the step, its effects, and the requests that await an answer on the
 ## current connection.
 
-const Link := preload("link.gd")
-const ServerClock := preload("server_clock.gd")
+const _Link := preload("link.gd")
+const _ServerClock := preload("server_clock.gd")
 
 var now := 0.0
 var effects: Array[Dictionary] = []
-var link: Link
-var clock: ServerClock
+var link: _Link
+var clock: _ServerClock
 var last_id := 0
 ## By id: the `message`, its `sent_at`, the callable `hear`, and the `asker` that it keeps alive.
 var asked := {}
@@ -16,7 +16,7 @@ var asked := {}
 var open_again_at := INF
 
 
-func _init(session_link: Link, server_clock: ServerClock) -> void:
+func _init(session_link: _Link, server_clock: _ServerClock) -> void:
 	link = session_link
 	clock = server_clock
 

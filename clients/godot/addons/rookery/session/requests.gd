@@ -2,10 +2,10 @@ extends RefCounted
 ## The game's requests that have no answer yet, and the seats that they have led to. After a lost connection a request
 ## is sent again, unless it could then happen twice.
 
-const Interests := preload("interests.gd")
-const Outbox := preload("outbox.gd")
-const Refusal := preload("refusal.gd")
-const Seat := preload("seat.gd")
+const _Interests := preload("interests.gd")
+const _Outbox := preload("outbox.gd")
+const _Refusal := preload("refusal.gd")
+const _Seat := preload("seat.gd")
 
 const _ANSWER_MS := 40_000.0
 const _SLEPT_MS := 5000.0
@@ -31,14 +31,14 @@ var seats := {}
 ## Whether the node has told a revision of the protocol, as all do that know passwords and `match.abort`.
 var has_revision := false
 
-var _out: Outbox
-var _interests: Interests
-var _waiting: Array[Request] = []
+var _out: _Outbox
+var _interests: _Interests
+var _waiting: Array[_Request] = []
 var _last_seat := 0
 var _match_id := RegEx.create_from_string("^[0-7][0-9a-hjkmnp-tv-z]{25}$")
 
 
-class Request:
+class _Request:
 	## The game's number, or 0 when it does not wait any more.
 	var call_id: int
 	var message: Dictionary
@@ -54,7 +54,7 @@ class Request:
 		return message.type == "function.call" and message.get("key") != null
 
 
-func _init(out: Outbox, interests: Interests) -> void:
+func _init(out: _Outbox, interests: _Interests) -> void:
 	_out = out
 	_interests = interests
 
@@ -69,9 +69,9 @@ func next_wake() -> float:
 
 
 func wake() -> void:
-	for seat: Seat in seats.values():
+	for seat: _Seat in seats.values():
 		seat.wake()
-	for request: Request in _waiting.duplicate():
+	for request: _Request in _waiting.duplicate():
 		if _out.now < request.due_at:
 			continue
 		if request.is_paused:
@@ -80,13 +80,13 @@ func wake() -> void:
 			# After a sleep the answer may be among what is still to be read.
 			request.due_at = _out.now + _SLEPT_MS
 		else:
-			_refuse(request, Refusal.make("timeout", "the server did not answer"))
+			_refuse(request, _Refusal.make("timeout", "the server did not answer"))
 
 
 ## Returns whether something is under way whose answer would be lost with the connection.
 func is_busy() -> bool:
-	var is_sent := func(request: Request) -> bool: return request.due_at != INF
-	return _waiting.any(is_sent) or seats.values().any(func(seat: Seat) -> bool: return seat.is_leaving)
+	var is_sent := func(request: _Request) -> bool: return request.due_at != INF
+	return _waiting.any(is_sent) or seats.values().any(func(seat: _Seat) -> bool: return seat.is_leaving)
 
 
 func add(call_id: int, message: Dictionary) -> void:
@@ -95,14 +95,14 @@ func add(call_id: int, message: Dictionary) -> void:
 		if other.call_id == 0 and message.type in _JOINS and other.message == message:
 			other.call_id = call_id
 			return
-	var request := Request.new()
+	var request := _Request.new()
 	request.call_id = call_id
 	request.message = message
 	_waiting.append(request)
 
 
 func cancel(call_id: int) -> void:
-	for request: Request in _waiting.duplicate():
+	for request: _Request in _waiting.duplicate():
 		if request.call_id != call_id:
 			continue
 		request.call_id = 0
@@ -115,48 +115,48 @@ func cancel(call_id: int) -> void:
 ## Sends the leaves and requests that wait. A leave and a join that may concern the same match are never under way
 ## together, because the leave would take the seat from the join.
 func send_waiting() -> void:
-	var leaving: Array[Seat] = []
+	var leaving: Array[_Seat] = []
 	for key: int in seats:
-		var seat: Seat = seats[key]
+		var seat: _Seat = seats[key]
 		if not seat.is_leaving:
 			continue
 		leaving.append(seat)
-		if not _waiting.any(func(request: Request) -> bool: return request.due_at != INF and _may_join(seat, request)):
+		if not _waiting.any(func(request: _Request) -> bool: return request.due_at != INF and _may_join(seat, request)):
 			seat.send_leave()
-	for request: Request in _waiting.duplicate():
+	for request: _Request in _waiting.duplicate():
 		if request.due_at == INF and not leaving.any(_may_join.bind(request)):
 			_send(request)
 
 
 ## Notes that the connection is lost.
 func lose() -> void:
-	for seat: Seat in seats.values():
+	for seat: _Seat in seats.values():
 		seat.away()
-	for request: Request in _waiting.duplicate():
+	for request: _Request in _waiting.duplicate():
 		var may_count_twice: bool = request.due_at != INF and request.message.type in _ONCE and not request.is_keyed()
 		request.due_at = INF
 		if request.call_id == 0 or may_count_twice:
-			_refuse(request, Refusal.make("connection_lost", "the connection ended before the answer"))
+			_refuse(request, _Refusal.make("connection_lost", "the connection ended before the answer"))
 
 
 func stop(why: Dictionary) -> void:
-	for seat: Seat in seats.values():
+	for seat: _Seat in seats.values():
 		seat.stop()
-	for request: Request in _waiting.duplicate():
+	for request: _Request in _waiting.duplicate():
 		_refuse(request, why)
 
 
 ## Only a join by another match's id is known not to lead to the seat.
-func _may_join(seat: Seat, request: Request) -> bool:
+func _may_join(seat: _Seat, request: _Request) -> bool:
 	var id := str(request.message.get("match"))
 	return request.message.type in _JOINS and (id == seat.match_id or not _match_id.search(id))
 
 
-func _send(request: Request) -> void:
+func _send(request: _Request) -> void:
 	var message := request.message
 	# Such a node would create the room without its password.
 	if message.type == "match.create" and message.get("password") and not has_revision:
-		_refuse(request, Refusal.make("unavailable", "the node is too old for passwords"))
+		_refuse(request, _Refusal.make("unavailable", "the node is too old for passwords"))
 		return
 	var is_repeat := request.was_sent
 	request.id = _out.last_id + 1
@@ -168,7 +168,7 @@ func _send(request: Request) -> void:
 	_out.ask(message, _answered.bind(request, is_repeat))
 
 
-func _answered(answer: Dictionary, request: Request, is_repeat: bool) -> void:
+func _answered(answer: Dictionary, request: _Request, is_repeat: bool) -> void:
 	if answer.get("code") == "queue.already_waiting" and answer.details.get("ticket"):
 		# The player waits already: an answer was lost, or the game was started again.
 		answer = {"type": "queue.joined", "ticket": answer.details.ticket}
@@ -190,24 +190,24 @@ func _answered(answer: Dictionary, request: Request, is_repeat: bool) -> void:
 
 
 ## Only a function's own errors say that an earlier attempt has not counted either.
-func _call_failed(request: Request, why: Dictionary, is_repeat: bool) -> void:
-	var is_temporary := Refusal.is_temporary(why)
+func _call_failed(request: _Request, why: Dictionary, is_repeat: bool) -> void:
+	var is_temporary := _Refusal.is_temporary(why)
 	# A key that the game has chosen may have been sent before.
 	var is_only: bool = not is_repeat and (request.message.get("fresh") or not is_temporary)
 	if why.code.begins_with("function.") or (is_only and why.code != "unavailable"):
 		_refuse(request, why)
 	elif not is_temporary:
-		_refuse(request, Refusal.make("connection_lost", why.get("message", "")))
+		_refuse(request, _Refusal.make("connection_lost", why.get("message", "")))
 	elif request.call_id == 0 or request.pauses >= _PAUSES_MAX:
-		_refuse(request, Refusal.make("timeout", why.get("message", "")))
+		_refuse(request, _Refusal.make("timeout", why.get("message", "")))
 	else:
 		var pause := minf(_PAUSE_MS * pow(2.0, request.pauses), _PAUSE_MAX_MS)
 		request.pauses += 1
 		request.is_paused = true
-		request.due_at = _out.now + maxf(pause, Refusal.retry_ms(why, 0.0))
+		request.due_at = _out.now + maxf(pause, _Refusal.retry_ms(why, 0.0))
 
 
-func _refuse(request: Request, refusal: Dictionary) -> void:
+func _refuse(request: _Request, refusal: Dictionary) -> void:
 	# With the key the game can ask again without paying twice.
 	if request.is_keyed():
 		refusal = refusal.duplicate(true)
@@ -218,9 +218,9 @@ func _refuse(request: Request, refusal: Dictionary) -> void:
 	request.call_id = 0
 
 
-func _joined(request: Request, answer: Dictionary) -> void:
-	var known := seats.values().filter(func(other: Seat) -> bool: return other.match_id == answer["match"])
-	var seat: Seat = known[0] if known else _add_seat(request.message, answer)
+func _joined(request: _Request, answer: Dictionary) -> void:
+	var known := seats.values().filter(func(other: _Seat) -> bool: return other.match_id == answer["match"])
+	var seat: _Seat = known[0] if known else _add_seat(request.message, answer)
 	if known:
 		if request.call_id:
 			seat.hold()
@@ -231,13 +231,13 @@ func _joined(request: Request, answer: Dictionary) -> void:
 		_out.effects.append({"do": "answer", "call": request.call_id, "answer": answer, "seat": seat.key})
 
 
-func _add_seat(asked: Dictionary, answer: Dictionary) -> Seat:
+func _add_seat(asked: Dictionary, answer: Dictionary) -> _Seat:
 	var how := {}
 	for field: String in ["role", "ctx", "password"]:
 		if asked.has(field) and (field != "password" or asked.password):
 			how[field] = asked[field]
 	_last_seat += 1
-	var seat := Seat.new(_out, _last_seat, answer, how)
+	var seat := _Seat.new(_out, _last_seat, answer, how)
 	seat.forgotten.connect(_forget)
 	seats[seat.key] = seat
 	return seat

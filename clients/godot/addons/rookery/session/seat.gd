@@ -6,12 +6,12 @@ extends RefCounted
 signal forgotten(key: int)
 
 ## `AWAY`: the connection is lost, or the seat is being asked for again.
-enum Status { SEATED, AWAY, OVER }
+enum _Status { SEATED, AWAY, OVER }
 
-const Json := preload("../driver/json.gd")
-const Outbox := preload("outbox.gd")
-const Refusal := preload("refusal.gd")
-const SeatInputs := preload("seat_inputs.gd")
+const _Json := preload("../driver/json.gd")
+const _Outbox := preload("outbox.gd")
+const _Refusal := preload("refusal.gd")
+const _SeatInputs := preload("seat_inputs.gd")
 
 const _RETRY_MS := 1000.0
 const _OPEN_AGAIN_MS := 1000.0
@@ -23,25 +23,25 @@ var key: int
 var match_id: String
 ## The highest `seq` that was heard without a key.
 var seq: int
-var inputs: SeatInputs
+var inputs: _SeatInputs
 var is_leaving: bool:
 	get:
 		return _leaving != _NOBODY
 
-var _out: Outbox
+var _out: _Outbox
 ## The fields of the join that the seat needs when it has to join again.
 var _how: Dictionary
 var _seat: int
 var _codec: String
-var _status := Status.SEATED:
+var _status := _Status.SEATED:
 	set(status):
 		_status = status
-		inputs.may_send = _status == Status.SEATED and not is_leaving
+		inputs.may_send = _status == _Status.SEATED and not is_leaving
 ## The call that gives the seat up: 0 if nobody waits for it, and `_NOBODY` if the player stays.
 var _leaving := _NOBODY:
 	set(call_id):
 		_leaving = call_id
-		inputs.may_send = _status == Status.SEATED and not is_leaving
+		inputs.may_send = _status == _Status.SEATED and not is_leaving
 ## How many joins of the game have this seat and have not left it.
 var _holders := 1
 ## When `match.leave` may be sent; never while it is under way.
@@ -56,7 +56,7 @@ var _unconfirmed := {}
 var _join_at := INF
 
 
-func _init(out: Outbox, seat_key: int, answer: Dictionary, how: Dictionary) -> void:
+func _init(out: _Outbox, seat_key: int, answer: Dictionary, how: Dictionary) -> void:
 	_out = out
 	key = seat_key
 	_how = how
@@ -64,7 +64,7 @@ func _init(out: Outbox, seat_key: int, answer: Dictionary, how: Dictionary) -> v
 	seq = answer.seq
 	_seat = answer.seat
 	_codec = answer.codec
-	inputs = SeatInputs.new(out, match_id, answer.n)
+	inputs = _SeatInputs.new(out, match_id, answer.n)
 
 
 func next_wake() -> float:
@@ -100,15 +100,15 @@ func leave(call_id: int) -> void:
 
 ## Sends the leave that waits. The session calls this when no join is under way that may lead to this seat.
 func send_leave() -> void:
-	if is_leaving and _status == Status.SEATED and _out.now >= _leave_at:
+	if is_leaving and _status == _Status.SEATED and _out.now >= _leave_at:
 		_leave_at = INF
 		_out.ask({"type": "match.leave", "match": match_id}, _answered_leave, self)
 
 
 ## Notes that the connection is lost.
 func away() -> void:
-	if _status == Status.SEATED:
-		_status = Status.AWAY
+	if _status == _Status.SEATED:
+		_status = _Status.AWAY
 	_join_at = INF
 
 
@@ -149,7 +149,7 @@ func resume(found: Dictionary) -> void:
 
 ## Takes the answer to another join of this match, by the game or by this seat.
 func joined(answer: Dictionary) -> void:
-	if _status == Status.OVER:
+	if _status == _Status.OVER:
 		return
 	_join_at = INF
 	if answer["match"] != match_id:
@@ -167,7 +167,7 @@ func joined(answer: Dictionary) -> void:
 
 
 func hear(push: Dictionary) -> void:
-	if _status == Status.OVER:
+	if _status == _Status.OVER:
 		return
 	if push.type != "match.waiting":
 		_go_on()
@@ -210,7 +210,7 @@ func hear(push: Dictionary) -> void:
 
 ## Gives the seat up.
 func left() -> void:
-	_status = Status.OVER
+	_status = _Status.OVER
 	inputs.abandon()
 	_tell({"is": "over", "why": "left", "result": null})
 	if is_leaving:
@@ -227,7 +227,7 @@ func _payload(payload: Variant) -> Variant:
 	if _codec == "binary" and payload is String:
 		return Marshalls.base64_to_raw(payload) if payload else PackedByteArray()
 	if _codec != "binary" and payload is PackedByteArray:
-		return Json.parse(payload.get_string_from_utf8())
+		return _Json.parse(payload.get_string_from_utf8())
 	return payload
 
 
@@ -263,7 +263,7 @@ func _is_new(number: int) -> bool:
 
 
 func _join(id: String) -> void:
-	_status = Status.AWAY
+	_status = _Status.AWAY
 	_join_at = _out.now + _JOIN_MS
 	var request := _how.merged({"type": "match.join", "match": id})
 	if id == match_id:
@@ -274,8 +274,8 @@ func _join(id: String) -> void:
 func _answered_join(answer: Dictionary) -> void:
 	if answer.type != "error":
 		joined(answer)
-	elif Refusal.is_temporary(answer):
-		_join_at = _out.now + Refusal.retry_ms(answer, _RETRY_MS)
+	elif _Refusal.is_temporary(answer):
+		_join_at = _out.now + _Refusal.retry_ms(answer, _RETRY_MS)
 	elif answer.code == "match.closed" and answer.details.get("status"):
 		var result: Variant = _payload(answer.details.get("result"))
 		_end(answer.details.status, answer.details.get("reason") if result == null else result)
@@ -293,8 +293,8 @@ func _answered_leave(answer: Dictionary) -> void:
 		left()
 	elif not is_leaving:
 		return
-	elif answer.code == "rate_limited" or (call_id == 0 and Refusal.is_temporary(answer)):
-		_leave_at = _out.now + Refusal.retry_ms(answer, _RETRY_MS)
+	elif answer.code == "rate_limited" or (call_id == 0 and _Refusal.is_temporary(answer)):
+		_leave_at = _out.now + _Refusal.retry_ms(answer, _RETRY_MS)
 	else:
 		_leaving = _NOBODY
 		_holders += signi(call_id)
@@ -304,7 +304,7 @@ func _answered_leave(answer: Dictionary) -> void:
 
 ## Notes that the connection has the seat, and that `n` of its inputs are applied.
 func _sit(seat: int, n: int) -> void:
-	_status = Status.SEATED
+	_status = _Status.SEATED
 	_go_on()
 	_seat = seat
 	inputs.sit(n)
@@ -346,7 +346,7 @@ func _move(answer: Dictionary) -> void:
 
 
 func _end(why: String, result: Variant) -> void:
-	_status = Status.OVER
+	_status = _Status.OVER
 	inputs.close()
 	_tell({"is": "over", "why": why, "result": result})
 	if is_leaving:

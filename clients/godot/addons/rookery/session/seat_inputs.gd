@@ -1,8 +1,8 @@
 extends RefCounted
 ## The inputs of one seat that the match has not applied yet. Each is applied once and in order, over all connections.
 
-const Outbox := preload("outbox.gd")
-const Refusal := preload("refusal.gd")
+const _Outbox := preload("outbox.gd")
+const _Refusal := preload("refusal.gd")
 
 # So many inputs are under way at once. The server keeps 64 KiB of them for each seat, and takes 300 a second.
 const _WINDOW := 128
@@ -15,8 +15,8 @@ var match_id: String
 ## Whether the connection has the seat, and the player is not leaving it.
 var may_send := true
 
-var _out: Outbox
-var _open: Array[Entry] = []
+var _out: _Outbox
+var _open: Array[_Entry] = []
 var _last: int
 ## Inputs up to this number are under way on this connection.
 var _sent: int
@@ -26,7 +26,7 @@ var _held_until := 0.0
 var _resend_at := INF
 
 
-class Entry:
+class _Entry:
 	## The sender's dictionary, which follows each change of the number.
 	var given: Dictionary
 	var call_id: int
@@ -38,7 +38,7 @@ class Entry:
 			given["n"] = number
 
 
-func _init(out: Outbox, id: String, applied: int) -> void:
+func _init(out: _Outbox, id: String, applied: int) -> void:
 	_out = out
 	match_id = id
 	_last = applied
@@ -60,10 +60,10 @@ func wake() -> void:
 ## Sends `input.data`, or the frame that `input.compact` makes for the input's number.
 func send(input: Dictionary, call_id: int) -> void:
 	if _open.size() >= _OPEN_MAX:
-		_out.settle(call_id, Refusal.make("backlog_full", "too many inputs wait for the match"))
+		_out.settle(call_id, _Refusal.make("backlog_full", "too many inputs wait for the match"))
 		return
 	_last += 1
-	var entry := Entry.new()
+	var entry := _Entry.new()
 	entry.given = input
 	entry.call_id = call_id
 	entry.n = _last
@@ -120,23 +120,23 @@ func send_from(n: int) -> void:
 func abandon() -> void:
 	for entry in _open:
 		if entry.was_sent:
-			_out.settle(entry.call_id, Refusal.make("connection_lost", "whether the input was applied is not known"))
+			_out.settle(entry.call_id, _Refusal.make("connection_lost", "whether the input was applied is not known"))
 		else:
-			_out.settle(entry.call_id, Refusal.make("match.not_joined", "the seat was given up before the input left"))
+			_out.settle(entry.call_id, _Refusal.make("match.not_joined", "the seat was given up before the input left"))
 	_open.clear()
 
 
 ## Refuses all inputs, because the match is over.
 func close() -> void:
 	for entry in _open:
-		_out.settle(entry.call_id, Refusal.make("match.closed", "the match is over"))
+		_out.settle(entry.call_id, _Refusal.make("match.closed", "the match is over"))
 	_open.clear()
 	_latest.clear()
 
 
 ## Sends what waits. Only `fresh` may leave as a compact frame: an input that has waited or is repeated needs the
 ## answer that says why it is refused.
-func flush(fresh: Entry = null) -> void:
+func flush(fresh: _Entry = null) -> void:
 	if not may_send or _out.now < _held_until:
 		return
 	for entry in _open:
@@ -177,7 +177,7 @@ func _renumber(n: int) -> void:
 	_last = n + _open.size() - 1
 
 
-func _answered(answer: Dictionary, entry: Entry) -> void:
+func _answered(answer: Dictionary, entry: _Entry) -> void:
 	if entry not in _open:
 		return
 	if answer.type != "error":
@@ -185,7 +185,7 @@ func _answered(answer: Dictionary, entry: Entry) -> void:
 	elif answer.code in ["match.input_failed", "match.not_joined"]:
 		_take(entry, answer)
 	elif answer.code == "rate_limited":
-		_hold(Refusal.retry_ms(answer, _RETRY_MS))
+		_hold(_Refusal.retry_ms(answer, _RETRY_MS))
 	elif answer.code != "unavailable":
 		_discard(entry, answer)
 	elif not answer.details.has("n"):
@@ -201,23 +201,23 @@ func _answered_latest(answer: Dictionary, name: String, value: Dictionary) -> vo
 		return
 	if answer.get("code") in ["rate_limited", "unavailable"]:
 		value.is_sent = false
-		_hold(Refusal.retry_ms(answer, _RETRY_MS))
+		_hold(_Refusal.retry_ms(answer, _RETRY_MS))
 	else:
 		_latest.erase(name)
 
 
 ## Settles an input whose number is used up.
-func _take(entry: Entry, refusal := {}) -> void:
+func _take(entry: _Entry, refusal := {}) -> void:
 	_open.erase(entry)
 	_out.settle(entry.call_id, refusal)
 	flush()
 
 
 ## Refuses an input that the server does not take. Its number goes to the next one.
-func _discard(entry: Entry, refusal: Dictionary) -> void:
+func _discard(entry: _Entry, refusal: Dictionary) -> void:
 	var at := _open.find(entry)
 	_open.remove_at(at)
-	for later: Entry in _open.slice(at):
+	for later: _Entry in _open.slice(at):
 		later.n -= 1
 	_last -= 1
 	_out.settle(entry.call_id, refusal)

@@ -4,15 +4,15 @@ extends RefCounted
 ## `step` takes the time and one input, and returns effects. Both are dictionaries as in the transcripts that all
 ## clients replay, except that a `send` has the seat input in `input`.
 
-const Interests := preload("interests.gd")
-const Json := preload("../driver/json.gd")
-const Link := preload("link.gd")
-const Outbox := preload("outbox.gd")
-const Places := preload("places.gd")
-const Refusal := preload("refusal.gd")
-const Requests := preload("requests.gd")
-const Seat := preload("seat.gd")
-const ServerClock := preload("server_clock.gd")
+const _Interests := preload("interests.gd")
+const _Json := preload("../driver/json.gd")
+const _Link := preload("link.gd")
+const _Outbox := preload("outbox.gd")
+const _Places := preload("places.gd")
+const _Refusal := preload("refusal.gd")
+const _Requests := preload("requests.gd")
+const _Seat := preload("seat.gd")
+const _ServerClock := preload("server_clock.gd")
 
 # A token that is refused so soon after it was made will be refused again.
 const _RENEWED_MS := 60_000.0
@@ -26,11 +26,11 @@ const _OPEN_MS := 2000.0
 var opened := {}
 ## The largest frame that the server takes, in bytes, as far as it is known.
 var frame_max := INF
-var link: Link
+var link: _Link
 
-var _out: Outbox
-var _interests: Interests
-var _requests: Requests
+var _out: _Outbox
+var _interests: _Interests
+var _requests: _Requests
 var _token := ""
 var _renewed_at := -INF
 ## The state that the game was told last, or nothing if it is to be told the next one in any case.
@@ -41,11 +41,11 @@ var _abilities := {}
 var _shortcut := {}
 
 
-func _init(places: Places, jitter_seed: int, clock: ServerClock) -> void:
-	link = Link.new(places, jitter_seed)
-	_out = Outbox.new(link, clock)
-	_interests = Interests.new(_out)
-	_requests = Requests.new(_out, _interests)
+func _init(places: _Places, jitter_seed: int, clock: _ServerClock) -> void:
+	link = _Link.new(places, jitter_seed)
+	_out = _Outbox.new(link, clock)
+	_interests = _Interests.new(_out)
+	_requests = _Requests.new(_out, _interests)
 
 
 func _notification(what: int) -> void:
@@ -111,7 +111,7 @@ func _take(input: Dictionary) -> void:
 			_too_large(input.id)
 		"fault":
 			# A fault costs the connection, and resuming puts the session into a known state again.
-			_out.report(Refusal.error("internal", str(input.get("error"))))
+			_out.report(_Refusal.error("internal", str(input.get("error"))))
 			if _has_socket():
 				_lose()
 		"closed":
@@ -123,31 +123,31 @@ func _take(input: Dictionary) -> void:
 			_requests.cancel(input["call"])
 
 
-func _take_for_seat(input: Dictionary, seat: Seat) -> void:
+func _take_for_seat(input: Dictionary, seat: _Seat) -> void:
 	match input.type:
 		"send" when not _refuses(input["call"]):
 			if seat:
 				seat.inputs.send(input.input, input["call"])
 			else:
-				_out.settle(input["call"], Refusal.make("match.closed", "the match is over"))
+				_out.settle(input["call"], _Refusal.make("match.closed", "the match is over"))
 		"latest" when seat != null:
 			seat.inputs.latest(input.name, input.data)
 		"leave" when seat != null:
 			seat.leave(input["call"])
-			if link.phase == Link.Phase.STOPPED:
+			if link.phase == _Link._Phase.STOPPED:
 				seat.stop()
 		"leave":
 			_out.settle(input["call"])
 
 
 func _refuses(call_id: int) -> bool:
-	if link.phase == Link.Phase.STOPPED:
-		_out.settle(call_id, Refusal.make("offline", "the session is closed: sign in again"))
-	return link.phase == Link.Phase.STOPPED
+	if link.phase == _Link._Phase.STOPPED:
+		_out.settle(call_id, _Refusal.make("offline", "the session is closed: sign in again"))
+	return link.phase == _Link._Phase.STOPPED
 
 
 func _has_socket() -> bool:
-	return link.is_open or link.phase == Link.Phase.CONNECTING
+	return link.is_open or link.phase == _Link._Phase.CONNECTING
 
 
 func _wake() -> void:
@@ -185,7 +185,7 @@ func _open_message(via: String) -> Dictionary:
 		var resume := {
 			"token": opened.resume_token, "matches": {}, "channels": _interests.channels.duplicate(), "last": 1
 		}
-		for seat: Seat in _requests.seats.values():
+		for seat: _Seat in _requests.seats.values():
 			resume.matches[seat.match_id] = seat.seq
 		if _interests.unconfirmed:
 			resume["unconfirmed"] = _interests.unconfirmed.duplicate()
@@ -197,7 +197,7 @@ func _answered_open(answer: Dictionary) -> void:
 	if answer.type != "error":
 		_begin(answer)
 	elif answer.code == "forbidden" or (answer.code == "unauthenticated" and _out.now < _renewed_at + _RENEWED_MS):
-		_stop(Refusal.make(answer.code, answer.get("message", ""), answer.details))
+		_stop(_Refusal.make(answer.code, answer.get("message", ""), answer.details))
 	elif answer.code == "unauthenticated":
 		_out.hang_up()
 		_out.effects.append({"do": "renew"})
@@ -205,7 +205,7 @@ func _answered_open(answer: Dictionary) -> void:
 	else:
 		var here := link.places.current
 		# Another node may be ready at once, but a rate counts on all of them.
-		_lose(Refusal.retry_ms(answer, 0.0) if answer.code == "rate_limited" else 0.0)
+		_lose(_Refusal.retry_ms(answer, 0.0) if answer.code == "rate_limited" else 0.0)
 		if answer.code == "draining":
 			link.places.leave(_nodes_of(answer.details), here)
 			link.drained()
@@ -214,7 +214,7 @@ func _answered_open(answer: Dictionary) -> void:
 func _renewed(token: String) -> void:
 	if token:
 		_token = token
-	if link.phase != Link.Phase.RENEWING:
+	if link.phase != _Link._Phase.RENEWING:
 		return
 	if token:
 		_renewed_at = _out.now
@@ -235,7 +235,7 @@ func _begin(answer: Dictionary) -> void:
 	var found := {}
 	for entry: Dictionary in answer.gone + answer.matches:
 		found[entry["match"]] = entry
-	for seat: Seat in _requests.seats.values():
+	for seat: _Seat in _requests.seats.values():
 		seat.resume(found.get(seat.match_id, {}))
 	_interests.ask_again()
 
@@ -247,7 +247,7 @@ func _closed(code: int, why: String) -> void:
 	if code == 1008 and why == "replaced":
 		_replaced()
 	elif code == 1008 and why == "signed_out":
-		_stop(Refusal.make("unauthenticated", "the player signed out", {"reason": "signed_out"}))
+		_stop(_Refusal.make("unauthenticated", "the player signed out", {"reason": "signed_out"}))
 	else:
 		if code == 1001 and why == "going_away" and not link.is_open:
 			link.drained()
@@ -263,7 +263,7 @@ func _lose(at_least_ms := 0.0) -> void:
 	_requests.lose()
 	_show("retrying")
 	if link.is_parked:
-		for seat: Seat in _requests.seats.values():
+		for seat: _Seat in _requests.seats.values():
 			seat.park()
 
 
@@ -274,15 +274,15 @@ func _close() -> void:
 	# Either node may have the seats by now.
 	if _shortcut.has("id"):
 		_out.effects.append({"do": "say", "socket": _shortcut.socket, "message": {"type": "session.close"}})
-	_stop(Refusal.make("offline", "the session is closed"))
+	_stop(_Refusal.make("offline", "the session is closed"))
 	opened = {}
-	for seat: Seat in _requests.seats.values():
+	for seat: _Seat in _requests.seats.values():
 		seat.left()
 	_interests.clear()
 
 
 func _replaced() -> void:
-	_stop(Refusal.make("forbidden", "a newer connection has the session", {"reason": "replaced"}))
+	_stop(_Refusal.make("forbidden", "a newer connection has the session", {"reason": "replaced"}))
 
 
 func _stop(why: Dictionary) -> void:
@@ -336,7 +336,7 @@ func _switch() -> bool:
 	_out.asked = {_shortcut.id: {"message": {}, "sent_at": _shortcut.due_at - _OPEN_MS, "hear": _answered_open}}
 	_out.open_again_at = INF
 	_shortcut = {}
-	for seat: Seat in _requests.seats.values():
+	for seat: _Seat in _requests.seats.values():
 		seat.away()
 	_interests.has_overlapped = true
 	# The game is not told of a break, only that the session is online on another node.
@@ -366,7 +366,7 @@ func _hear(message: Dictionary) -> void:
 		# An end with `commits` has a result that is refused or unconfirmed.
 		if not is_for_seat or message.get("commits"):
 			_out.report(message)
-		for seat: Seat in _requests.seats.values() if is_for_seat else []:
+		for seat: _Seat in _requests.seats.values() if is_for_seat else []:
 			if seat.match_id == message.get("match"):
 				seat.hear(message)
 
@@ -389,7 +389,7 @@ func _drop_largest() -> void:
 	for id: int in _out.asked:
 		var size := 0
 		for value: Variant in _out.asked[id].message.values():
-			size += value.size() if value is PackedByteArray else Json.write(value).to_utf8_buffer().size()
+			size += value.size() if value is PackedByteArray else _Json.write(value).to_utf8_buffer().size()
 		if size > size_max:
 			largest = id
 			size_max = size
@@ -399,10 +399,10 @@ func _drop_largest() -> void:
 
 
 func _too_large(id: int) -> void:
-	var why := Refusal.make(
+	var why := _Refusal.make(
 		"too_large", "the server takes no frame above %d bytes" % frame_max, {"max": int(frame_max)}
 	)
-	_out.answered(id, Refusal.as_error(why))
+	_out.answered(id, _Refusal.as_error(why))
 
 
 static func _nodes_of(fields: Dictionary) -> Array:

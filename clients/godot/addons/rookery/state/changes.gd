@@ -1,27 +1,27 @@
 extends RefCounted
 ## What one frame has done to the entities.
 
-const Entity := preload("entity.gd")
-const Table := preload("table.gd")
+const _Entity := preload("entity.gd")
+const _Table := preload("table.gd")
 
 ## The match time of the frame.
 var time := 0
 ## Removals with children before their parents, and then additions and changes of schema with parents first.
-var steps: Array[Step] = []
+var steps: Array[_Step] = []
 ## The changes of rows that stay as they are in the schema. They are the bulk of a frame, and so make no object each.
-var updates: Array[Updates] = []
+var updates: Array[_Updates] = []
 
 
-class Step:
+class _Step:
 	## `DROP` removes a row together with its parent. `RESHAPE` moves it to another schema's table.
-	enum Kind { ADD, RESHAPE, REMOVE, DROP }
+	enum _Kind { ADD, RESHAPE, REMOVE, DROP }
 
-	var kind: Kind
-	var entity: Entity
-	var table: Table
+	var kind: _Kind
+	var entity: _Entity
+	var table: _Table
 	var values: Array
 
-	func _init(what: Kind, of: Entity) -> void:
+	func _init(what: _Kind, of: _Entity) -> void:
 		kind = what
 		entity = of
 		table = of.table
@@ -29,15 +29,15 @@ class Step:
 
 
 ## Rows of one table, with the values after the frame and the time of the change before.
-class Updates:
-	var table: Table
+class _Updates:
+	var table: _Table
 	## Whether only smooth fields differ.
 	var are_moves: bool
-	var entities: Array[Entity] = []
+	var entities: Array[_Entity] = []
 	var values: Array[Array] = []
 	var since := PackedInt64Array()
 
-	func _init(of: Table, only_moves: bool) -> void:
+	func _init(of: _Table, only_moves: bool) -> void:
 		table = of
 		are_moves = only_moves
 
@@ -47,8 +47,8 @@ func is_empty() -> bool:
 
 
 ## Returns all entities that are added, changed or removed.
-func entities() -> Array[Entity]:
-	var all: Array[Entity] = []
+func entities() -> Array[_Entity]:
+	var all: Array[_Entity] = []
 	for step in steps:
 		all.append(step.entity)
 	for some in updates:

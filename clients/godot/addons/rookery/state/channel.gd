@@ -1,9 +1,9 @@
 extends RefCounted
 ## One match's frames on one connection: its copy, what the node knows to have arrived, and the frames that answer.
 
-const Copy := preload("copy.gd")
-const Packer := preload("packer.gd")
-const Writer := preload("writer.gd")
+const _Copy := preload("copy.gd")
+const _Packer := preload("packer.gd")
+const _Writer := preload("writer.gd")
 
 const INPUT := 1
 const WITH_TIME := 2
@@ -12,9 +12,9 @@ const CONFIRM_BYTES := 64 * 1024
 
 var number: int
 var match_id: String
-var copy: Copy
+var copy: _Copy
 ## None until the node offers a schema of inputs.
-var packer: Packer
+var packer: _Packer
 ## Whether the seat has joined anew since the schema, so that another schema and view are on their way.
 var is_stale := false
 ## The bytes of the frames that are not confirmed.
@@ -26,7 +26,7 @@ var pace_until := 0
 var _confirmed := 0
 
 
-func _init(channel: int, id: String, rows: Copy) -> void:
+func _init(channel: int, id: String, rows: _Copy) -> void:
 	number = channel
 	match_id = id
 	copy = rows
@@ -51,12 +51,12 @@ func compact(n: int, shown: int, payload: PackedByteArray) -> PackedByteArray:
 	return writer.bytes + payload
 
 
-func packed(n: int, shown: int, by: Packer, input: Dictionary) -> PackedByteArray:
+func packed(n: int, shown: int, by: _Packer, input: Dictionary) -> PackedByteArray:
 	return by.pack(input, _confirm(), n, shown)
 
 
-func _head(flags: int) -> Writer:
-	var writer := Writer.new()
+func _head(flags: int) -> _Writer:
+	var writer := _Writer.new()
 	writer.varint(number * 8 + flags)
 	writer.varint(_confirm())
 	return writer

@@ -3,10 +3,10 @@ extends RefCounted
 ##
 ## After a frame that it refuses, the copy is of no use.
 
-const Field := preload("field.gd")
-const Layout := preload("layout.gd")
-const Reader := preload("reader.gd")
-const Table := preload("table.gd")
+const _Field := preload("field.gd")
+const _Layout := preload("layout.gd")
+const _Reader := preload("reader.gd")
+const _Table := preload("table.gd")
 
 const STEP := 0
 const CATCH_UP := 2
@@ -14,8 +14,8 @@ const VIEW := 3
 const ROWS_MAX := 65536
 const NO_ROW := "it names a row that is not there"
 
-var layout: Layout
-var tables: Array[Rows] = []
+var layout: _Layout
+var tables: Array[_Rows] = []
 ## The match time of the last frame, in milliseconds.
 var time := 0
 ## The last input that the rows show.
@@ -31,8 +31,8 @@ var _heads := PackedInt32Array()
 var _widths := PackedInt32Array()
 
 
-class Row:
-	var parent: Row
+class _Row:
+	var parent: _Row
 	var key: Variant
 	## The columns, and after them the last movement of each smooth one.
 	var words := PackedInt32Array()
@@ -45,27 +45,27 @@ class Row:
 
 
 ## A table's rows, and what the last frame did to them.
-class Rows:
-	var all: Array[Row] = []
-	var removed: Array[Row] = []
-	var changed: Array[Row] = []
-	var added: Array[Row] = []
+class _Rows:
+	var all: Array[_Row] = []
+	var removed: Array[_Row] = []
+	var changed: Array[_Row] = []
+	var added: Array[_Row] = []
 
 
-func _init(schema: Layout) -> void:
+func _init(schema: _Layout) -> void:
 	layout = schema
 	for table in layout.tables:
-		tables.append(Rows.new())
+		tables.append(_Rows.new())
 	for head in 64:
 		var ones := 0
 		while head >> ones & 1:
 			ones += 1
 		_heads.append(mini(ones + 1, 6))
-		_widths.append(Reader.WIDTHS[ones])
+		_widths.append(_Reader.WIDTHS[ones])
 
 
 ## Applies the body of a frame of kind 0 to 3. The reader notes any damage.
-func apply(kind: int, reader: Reader) -> void:
+func apply(kind: int, reader: _Reader) -> void:
 	was_view = kind == VIEW
 	if was_view:
 		time = 0
@@ -94,12 +94,12 @@ func apply(kind: int, reader: Reader) -> void:
 		reader.refuse("it goes on after the last table")
 
 
-func _remove(rows: Rows, reader: Reader) -> void:
+func _remove(rows: _Rows, reader: _Reader) -> void:
 	var count := reader.count()
 	if count == 0:
 		return
 	_size -= count
-	var kept: Array[Row] = []
+	var kept: Array[_Row] = []
 	var from := 0
 	for nth in count:
 		var at := from + reader.count()
@@ -114,7 +114,7 @@ func _remove(rows: Rows, reader: Reader) -> void:
 
 
 # A call costs more than reading a number, so this loop over all moving rows reads the bytes itself.
-func _change(table: Table, rows: Rows, kind: int, reader: Reader) -> void:
+func _change(table: _Table, rows: _Rows, kind: int, reader: _Reader) -> void:
 	var all := rows.all
 	var changed := rows.changed
 	var bytes := reader.bytes
@@ -162,7 +162,7 @@ func _change(table: Table, rows: Rows, kind: int, reader: Reader) -> void:
 			_edit(table, row, reader)
 
 
-func _edit(table: Table, row: Row, reader: Reader) -> void:
+func _edit(table: _Table, row: _Row, reader: _Reader) -> void:
 	row.edited_in = frames
 	for column in table.other_columns:
 		if not reader.bits(1):
@@ -173,7 +173,7 @@ func _edit(table: Table, row: Row, reader: Reader) -> void:
 			row.words[column] += reader.number()
 
 
-func _add(table: Table, rows: Rows, reader: Reader) -> void:
+func _add(table: _Table, rows: _Rows, reader: _Reader) -> void:
 	var count := reader.count()
 	_size += count
 	# A row may take no bits, so the end of the frame does not bound their number.
@@ -184,7 +184,7 @@ func _add(table: Table, rows: Rows, reader: Reader) -> void:
 	for nth in count:
 		if reader.damage:
 			return
-		var row := Row.new()
+		var row := _Row.new()
 		if table.parent >= 0:
 			var parents := tables[table.parent].all
 			var at := reader.count() if table.parent > 0 else 0
@@ -193,7 +193,7 @@ func _add(table: Table, rows: Rows, reader: Reader) -> void:
 				return
 			row.parent = parents[at]
 		if table.key == "text":
-			row.key = Reader.text_of(reader.blob())
+			row.key = _Reader.text_of(reader.blob())
 		elif table.key != "none":
 			row.key = reader.number()
 		if table.key == "index" and (row.key < 0 or row.key >= ROWS_MAX):
@@ -205,7 +205,7 @@ func _add(table: Table, rows: Rows, reader: Reader) -> void:
 		rows.added.append(row)
 
 
-func _read_whole(table: Table, row: Row, reader: Reader) -> void:
+func _read_whole(table: _Table, row: _Row, reader: _Reader) -> void:
 	for column in table.kinds.size():
 		if table.kinds[column]:
 			row.blobs[column] = _read_blob(table.kinds[column], reader)
@@ -213,7 +213,7 @@ func _read_whole(table: Table, row: Row, reader: Reader) -> void:
 			row.words[column] = reader.number()
 
 
-func _read_blob(kind: int, reader: Reader) -> Variant:
-	if kind == Field.Type.TEXT:
-		return Reader.text_of(reader.blob())
+func _read_blob(kind: int, reader: _Reader) -> Variant:
+	if kind == _Field._Type.TEXT:
+		return _Reader.text_of(reader.blob())
 	return reader.blob()

@@ -1,12 +1,12 @@
 extends RefCounted
 ## A row with an identity that outlasts connections and schemas.
 
-const Entity := preload("entity.gd")
-const Table := preload("table.gd")
+const _Entity := preload("entity.gd")
+const _Table := preload("table.gd")
 
-var parent: Entity
+var parent: _Entity
 var key: Variant
-var table: Table
+var table: _Table
 ## The fields' values. A change replaces the array, so that the past can keep it.
 var values: Array
 ## The match time of the last change.

@@ -1,7 +1,7 @@
 extends RefCounted
 ## A field of the schema, and the rules of its values: reading, rounding and blending.
 
-enum Type { BOOL, INT, ENUM, FIXED, ANGLE, FLOAT, DOUBLE, TEXT, BYTES }
+enum _Type { BOOL, INT, ENUM, FIXED, ANGLE, FLOAT, DOUBLE, TEXT, BYTES }
 
 const TYPES: PackedStringArray = ["bool", "int", "enum", "fixed", "angle", "float", "double", "text", "bytes"]
 const FLOAT_MAX := 3.4028234663852886e38
@@ -9,7 +9,7 @@ const FLOAT_MAX := 3.4028234663852886e38
 var path: Array
 ## The path's only name, or nothing for a field that is a whole row or lies in a struct.
 var name := ""
-var type: Type
+var type: _Type
 var is_optional: bool
 var is_smooth: bool
 ## A smooth field is not blended over a longer way.
@@ -55,14 +55,14 @@ func _init(given: Dictionary) -> void:
 	path = given.path
 	if path.size() == 1:
 		name = path[0]
-	type = TYPES.find(given.type) as Type
+	type = TYPES.find(given.type) as _Type
 	is_optional = true if given.get("optional") else false
 	is_smooth = true if given.get("smooth") else false
 	jump = given.jump if given.get("jump") != null else INF
 	names = given.get("values", [])
-	if type == Type.FIXED:
+	if type == _Type.FIXED:
 		scale = given.scale
-	elif type == Type.ANGLE:
+	elif type == _Type.ANGLE:
 		mask = (1 << int(given.bits)) - 1
 		scale = (mask + 1) / TAU
 
@@ -74,21 +74,21 @@ func read(words: PackedInt32Array, blobs: Dictionary) -> Variant:
 	var word := words[column]
 	var value: Variant
 	match type:
-		Type.FIXED:
+		_Type.FIXED:
 			value = word / scale
-		Type.INT:
+		_Type.INT:
 			value = word
-		Type.ANGLE:
+		_Type.ANGLE:
 			value = (word & mask) * (TAU / (mask + 1))
-		Type.BOOL:
+		_Type.BOOL:
 			value = word != 0
-		Type.ENUM:
+		_Type.ENUM:
 			value = names[word] if word >= 0 and word < names.size() else blank()
-		Type.FLOAT:
+		_Type.FLOAT:
 			value = words.slice(column, column + 1).to_byte_array().decode_float(0)
-		Type.DOUBLE:
+		_Type.DOUBLE:
 			value = words.slice(column, column + 2).to_byte_array().decode_double(0)
-		Type.TEXT, Type.BYTES:
+		_Type.TEXT, _Type.BYTES:
 			value = blobs[column]
 	return value
 
@@ -102,19 +102,19 @@ func blank() -> Variant:
 
 ## Returns a value as the node will send it.
 func rounded(value: Variant) -> Variant:
-	if type in [Type.BOOL, Type.ENUM, Type.TEXT, Type.BYTES]:
+	if type in [_Type.BOOL, _Type.ENUM, _Type.TEXT, _Type.BYTES]:
 		return blank() if value == null else str(value) if value is StringName else value
 	if not (value is float or value is int) or not is_finite(value):
 		return blank()
-	if type == Type.DOUBLE:
+	if type == _Type.DOUBLE:
 		return float(value)
-	if type == Type.FLOAT:
+	if type == _Type.FLOAT:
 		return single(clampf(value, -FLOAT_MAX, FLOAT_MAX))
 	var word := floorf(value * scale + 0.5)
-	if type == Type.ANGLE:
+	if type == _Type.ANGLE:
 		return fposmod(word, mask + 1) * (TAU / (mask + 1))
 	word = clampf(word, -2147483648.0, 2147483647.0)
-	return type_convert(word / scale, TYPE_INT if type == Type.INT else TYPE_FLOAT)
+	return type_convert(word / scale, TYPE_INT if type == _Type.INT else TYPE_FLOAT)
 
 
 ## Returns how far a smooth field moves from one value to another: an angle by the shorter arc.

@@ -4,7 +4,7 @@ extends RefCounted
 ## docs/reference/clients.md has the rules. Items are given by their places, in ascending order. Each is an array: all
 ## that is in the item, and then a struct's own fields that are not smooth.
 
-const Paths := preload("paths.gd")
+const _Paths := preload("paths.gd")
 
 
 ## Returns, for places after the frame, the places that their items had before. `id` is where an item has its field
@@ -60,7 +60,7 @@ static func _pairs(before: Dictionary, after: Dictionary, known: Dictionary, fie
 		if taken.has(place):
 			continue
 		var name: Variant = before[place][field]
-		if after.has(place) and not known.has(place) and Paths.is_equal(after[place][field], name):
+		if after.has(place) and not known.has(place) and _Paths.is_equal(after[place][field], name):
 			found[place] = place
 		else:
 			waiting.get_or_add(name, []).append(place)

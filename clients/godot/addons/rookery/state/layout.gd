@@ -1,8 +1,8 @@
 extends RefCounted
 ## The schema of docs/reference/state-tables.md, checked: the tables that clients get, parents first.
 
-const Field := preload("field.gd")
-const Table := preload("table.gd")
+const _Field := preload("field.gd")
+const _Table := preload("table.gd")
 
 const TABLES_MAX := 64
 const FIELDS_MAX := 256
@@ -10,7 +10,7 @@ const KEYS := ["none", "int", "seat", "text", "index"]
 
 var text: String
 ## Empty if the text is no schema.
-var tables: Array[Table] = []
+var tables: Array[_Table] = []
 
 
 func _init(schema: String) -> void:
@@ -21,7 +21,7 @@ func _init(schema: String) -> void:
 
 
 ## Returns the table of a name such as `cars` or `cars.hand`, or null. A list of lists is the outer one.
-func find(name: String) -> Table:
+func find(name: String) -> _Table:
 	for table in tables:
 		if table.name == name:
 			return table
@@ -41,13 +41,13 @@ func _lay_out(all: Variant) -> bool:
 	if all is not Array or all.size() > TABLES_MAX:
 		return false
 	# Viewers and what is below them stay on the server, but count in the numbers of parents.
-	var declared: Array[Table] = []
+	var declared: Array[_Table] = []
 	for given: Variant in all:
 		if not _is_table(given, declared.size()):
 			return false
-		var parent: Table = declared[int(given.parent)] if declared else null
+		var parent: _Table = declared[int(given.parent)] if declared else null
 		var is_sent: bool = declared.is_empty() or (parent != null and not given.get("viewers"))
-		declared.append(Table.new(given, tables.size(), parent) if is_sent else null)
+		declared.append(_Table.new(given, tables.size(), parent) if is_sent else null)
 		if is_sent:
 			tables.append(declared[-1])
 	for at in range(tables.size() - 1, -1, -1):
@@ -62,10 +62,10 @@ func _lay_out(all: Variant) -> bool:
 
 
 static func _is_table(given: Variant, number: int) -> bool:
-	if not (given is Dictionary and Field.is_path(given.get("path", [])) and given.get("key") in KEYS):
+	if not (given is Dictionary and _Field.is_path(given.get("path", [])) and given.get("key") in KEYS):
 		return false
 	var fields: Variant = given.get("fields", [])
-	if not (fields is Array and fields.size() <= FIELDS_MAX and fields.all(Field.is_valid)):
+	if not (fields is Array and fields.size() <= FIELDS_MAX and fields.all(_Field.is_valid)):
 		return false
 	if number == 0:
 		return given.key == "none"

@@ -4,21 +4,21 @@ extends RefCounted
 ## Only items that came and went are added and removed, and a struct stays the same dictionary wherever it moves. Each
 ## signal is an exact operation on a copy of the list that grows and shrinks at its end.
 
-const Entity := preload("entity.gd")
-const Items := preload("items.gd")
-const Paths := preload("paths.gd")
-const Slot := preload("slot.gd")
-const StateTree := preload("tree.gd")
-const Table := preload("table.gd")
+const _Entity := preload("entity.gd")
+const _Items := preload("items.gd")
+const _Paths := preload("paths.gd")
+const _Slot := preload("slot.gd")
+const _StateTree := preload("tree.gd")
+const _Table := preload("table.gd")
 
-var table: Table
+var table: _Table
 ## The entities of the places that the frame touches, as a set.
 var entities := {}
 ## Their slots, before and after the frame.
-var slots: Array[Slot] = []
+var slots: Array[_Slot] = []
 
-var _tree: StateTree
-var _parent: Entity
+var _tree: _StateTree
+var _parent: _Entity
 var _array: Array
 var _length: int
 ## By touched place: the item as the game knows it, and a copy of its values before the frame.
@@ -30,7 +30,7 @@ var _gone := []
 var _came := []
 
 
-func _init(tree: StateTree, parent: Entity, of: Table, array: Array) -> void:
+func _init(tree: _StateTree, parent: _Entity, of: _Table, array: Array) -> void:
 	_tree = tree
 	_parent = parent
 	table = of
@@ -41,19 +41,19 @@ func _init(tree: StateTree, parent: Entity, of: Table, array: Array) -> void:
 ## Copies the items that are about to change. Returns false if places say all there is to say.
 func keep() -> bool:
 	var sorted := entities.keys()
-	sorted.sort_custom(func(one: Entity, other: Entity) -> bool: return one.key < other.key)
-	_places = sorted.map(func(entity: Entity) -> int: return entity.key)
+	sorted.sort_custom(func(one: _Entity, other: _Entity) -> bool: return one.key < other.key)
+	_places = sorted.map(func(entity: _Entity) -> int: return entity.key)
 	# The list of another match has other rows in the same places.
-	if Items.set_of(_places).size() < sorted.size() or (sorted.size() == 1 and not table.is_plain):
+	if _Items.set_of(_places).size() < sorted.size() or (sorted.size() == 1 and not table.is_plain):
 		return false
-	for entity: Entity in sorted:
-		var slot: Slot = _tree.slots.get(entity)
+	for entity: _Entity in sorted:
+		var slot: _Slot = _tree.slots.get(entity)
 		if not slot:
 			continue
 		if slot.table != table:
 			return false
 		slots.append(slot)
-		_copies[slot.key] = Paths.snapshot(slot.value)
+		_copies[slot.key] = _Paths.snapshot(slot.value)
 		_items[slot.key] = slot.value if table.is_struct else _copies[slot.key]
 	return true
 
@@ -61,29 +61,29 @@ func keep() -> bool:
 ## Finds the items after the frame was applied, and moves the structs with them. Returns false if that cannot be done.
 func settle() -> bool:
 	var present := []
-	for entity: Entity in entities:
+	for entity: _Entity in entities:
 		if _tree.slots.has(entity):
 			present.append(_tree.slots[entity])
 	var places := _places.filter(func(at: int) -> bool: return at < _array.size())
 	# Only damaged bytes leave gaps.
 	var is_dense := present.size() == places.size() and places.size() - _items.size() == _array.size() - _length
-	if not is_dense or not _tree.slots.has(_parent) or present.any(func(one: Slot) -> bool: return one.table != table):
+	if not is_dense or not _tree.slots.has(_parent) or present.any(func(one: _Slot) -> bool: return one.table != table):
 		return false
 	var origins := _origins(places)
-	var kept := Items.set_of(origins.values())
+	var kept := _Items.set_of(origins.values())
 	_gone = _items.keys().filter(func(at: int) -> bool: return not kept.has(at))
 	_came = places.filter(func(at: int) -> bool: return not origins.has(at))
 	slots.append_array(present)
 	if not table.is_struct:
 		return true
-	var moved := present.filter(func(slot: Slot) -> bool: return origins.get(slot.key, -1) != slot.key)
-	for slot: Slot in moved:
-		slot.place([], Paths.copy_structs(slot.value, table.shape))
-	for slot: Slot in moved:
+	var moved := present.filter(func(slot: _Slot) -> bool: return origins.get(slot.key, -1) != slot.key)
+	for slot: _Slot in moved:
+		slot.place([], _Paths.copy_structs(slot.value, table.shape))
+	for slot: _Slot in moved:
 		if origins.has(slot.key):
-			slot.place([], Paths.assign_structs(_items[origins[slot.key]], slot.value, table.shape))
+			slot.place([], _Paths.assign_structs(_items[origins[slot.key]], slot.value, table.shape))
 	for at: int in _gone:
-		Paths.assign_structs(_items[at], _copies[at], table.shape)
+		_Paths.assign_structs(_items[at], _copies[at], table.shape)
 	return true
 
 
@@ -100,11 +100,11 @@ func tell(rows: RookeryRows) -> void:
 		came = came.slice(count)
 	elif has_change or not has_both:
 		# A plain value that has taken the place of another is a change.
-		var left := Items.set_of(gone)
-		var entered := Items.set_of(came)
+		var left := _Items.set_of(gone)
+		var entered := _Items.set_of(came)
 		gone = gone.filter(func(at: int) -> bool: return not entered.has(at))
 		came = came.filter(func(at: int) -> bool: return not left.has(at))
-	var parents := Slot.new(_tree.slots[_parent], table, 0).parent_keys()
+	var parents := _Slot.new(_tree.slots[_parent], table, 0).parent_keys()
 	var end := _length - gone.size()
 	for nth in range(gone.size() - 1, -1, -1):
 		var item: Variant = _items[gone[nth]]
@@ -128,7 +128,7 @@ func _origins(places: Array) -> Dictionary:
 	var item_of := func(value: Variant) -> Array:
 		return (
 			[JSON.stringify(value, "", true, true)]
-			+ paths.map(func(path: Array) -> Variant: return Paths.read(value, path))
+			+ paths.map(func(path: Array) -> Variant: return _Paths.read(value, path))
 		)
 	var before := {}
 	var after := {}
@@ -136,9 +136,9 @@ func _origins(places: Array) -> Dictionary:
 		before[at] = item_of.call(_copies[at])
 	for at: int in places:
 		after[at] = item_of.call(_array[at])
-	var origins := Items.origins_of(before, after, paths.find(["id"]) + 1)
+	var origins := _Items.origins_of(before, after, paths.find(["id"]) + 1)
 	if not table.is_plain:
-		Items.keep_places(before, after, origins)
+		_Items.keep_places(before, after, origins)
 	return origins
 
 
@@ -149,6 +149,6 @@ func _was(at: int) -> Variant:
 # The maps and lists within two items do not count.
 func _replace(rows: RookeryRows, parents: Array, at: int, item: Variant, held: Variant) -> void:
 	for leaf in table.leaves():
-		if not Paths.is_equal(Paths.read(item, leaf[1]), Paths.read(held, leaf[1])):
+		if not _Paths.is_equal(_Paths.read(item, leaf[1]), _Paths.read(held, leaf[1])):
 			rows._tell(&"changed", parents, item, at, held)
 			return

@@ -4,30 +4,30 @@ extends RefCounted
 ## A row is the same one as long as its table's path, its parent and its key are, unless one frame removes it from a map
 ## and adds it again. The mirror makes no objects for the game; a tree does that from its changes.
 
-const Changes := preload("changes.gd")
-const Copy := preload("copy.gd")
-const Entity := preload("entity.gd")
-const Field := preload("field.gd")
-const Layout := preload("layout.gd")
-const Table := preload("table.gd")
+const _Changes := preload("changes.gd")
+const _Copy := preload("copy.gd")
+const _Entity := preload("entity.gd")
+const _Field := preload("field.gd")
+const _Layout := preload("layout.gd")
+const _Table := preload("table.gd")
 
 ## The root is there from the first view on.
-var root: Entity
-var layout: Layout
+var root: _Entity
+var layout: _Layout
 
-var _copy: Copy
+var _copy: _Copy
 var _frames := 0
 ## By each entity, those below it by their tables' ids and their keys. In the entity they would make a cycle.
 var _below := {}
 
 
 ## Returns whether the copy has a frame that was not read.
-func is_behind(copy: Copy) -> bool:
+func is_behind(copy: _Copy) -> bool:
 	return copy != _copy or copy.frames != _frames
 
 
 ## Returns the changes since the last call. The rows of another match are other rows whatever their keys.
-func read(copy: Copy, is_another_match: bool) -> Changes:
+func read(copy: _Copy, is_another_match: bool) -> _Changes:
 	var is_step := copy == _copy and copy.frames == _frames + 1 and not copy.was_view
 	# A resume brings the same schema again, whose tables then stay the same objects.
 	if not layout or layout.text != copy.layout.text:
@@ -38,11 +38,11 @@ func read(copy: Copy, is_another_match: bool) -> Changes:
 	var missing := _forget(copy) if is_step else _forget_all()
 	if is_another_match:
 		_below.clear()
-	var changes := Changes.new()
+	var changes := _Changes.new()
 	changes.time = copy.time
 	for table in layout.tables:
 		var rows := copy.tables[table.index]
-		var edits := Changes.Updates.new(table, false)
+		var edits := _Changes._Updates.new(table, false)
 		if is_step and rows.changed:
 			_move(rows.changed, edits, changes)
 		for row in rows.added if is_step else rows.all:
@@ -54,17 +54,17 @@ func read(copy: Copy, is_another_match: bool) -> Changes:
 
 
 ## Removes all rows but the root's.
-func clear(time: int) -> Changes:
+func clear(time: int) -> _Changes:
 	_copy = null
-	var changes := Changes.new()
+	var changes := _Changes.new()
 	changes.time = time
 	changes.steps = _removals(_forget_all())
 	return changes
 
 
 ## Returns the entities of the newest state, parents first.
-func all() -> Array[Entity]:
-	var found: Array[Entity] = []
+func all() -> Array[_Entity]:
+	var found: Array[_Entity] = []
 	if root:
 		found.append(root)
 	var at := 0
@@ -76,33 +76,33 @@ func all() -> Array[Entity]:
 
 
 ## Returns the entity of a top-level table with this key, or null.
-func find(table: Table, key: Variant) -> Entity:
+func find(table: _Table, key: Variant) -> _Entity:
 	return _below.get(root, {}).get(table.id, {}).get(key)
 
 
-func _forget(copy: Copy) -> Array[Entity]:
-	var missing: Array[Entity] = []
+func _forget(copy: _Copy) -> Array[_Entity]:
+	var missing: Array[_Entity] = []
 	for rows in copy.tables:
 		for row in rows.removed:
-			var entity: Entity = row.entity
+			var entity: _Entity = row.entity
 			if entity and entity.parent:
 				entity.is_there = false
 				missing.append(entity)
 	return missing
 
 
-func _forget_all() -> Array[Entity]:
-	var missing: Array[Entity] = all().slice(1)
+func _forget_all() -> Array[_Entity]:
+	var missing: Array[_Entity] = all().slice(1)
 	for entity in missing:
 		entity.is_there = false
 	return missing
 
 
-func _move(rows: Array[Copy.Row], edits: Changes.Updates, changes: Changes) -> void:
+func _move(rows: Array[_Copy._Row], edits: _Changes._Updates, changes: _Changes) -> void:
 	var table := edits.table
-	var moves := Changes.Updates.new(table, true)
+	var moves := _Changes._Updates.new(table, true)
 	for row in rows:
-		var entity: Entity = row.entity
+		var entity: _Entity = row.entity
 		if not entity or not entity.is_there:
 			continue
 		if row.edited_in == _frames:
@@ -111,7 +111,7 @@ func _move(rows: Array[Copy.Row], edits: Changes.Updates, changes: Changes) -> v
 		var values := entity.values.duplicate()
 		var words := row.words
 		for field in table.smooth:
-			if field.type == Field.Type.FIXED:
+			if field.type == _Field._Type.FIXED:
 				values[field.index] = words[field.column] / field.scale
 			else:
 				values[field.index] = field.read(words, row.blobs)
@@ -125,14 +125,14 @@ func _move(rows: Array[Copy.Row], edits: Changes.Updates, changes: Changes) -> v
 		changes.updates.append(moves)
 
 
-func _add(row: Copy.Row, is_step: bool, edits: Changes.Updates, changes: Changes) -> void:
+func _add(row: _Copy._Row, is_step: bool, edits: _Changes._Updates, changes: _Changes) -> void:
 	var table := edits.table
-	var parent: Entity = row.parent.entity if row.parent else null
+	var parent: _Entity = row.parent.entity if row.parent else null
 	row.entity = null
 	if row.parent and not (parent and parent.is_there):
 		return
 	var siblings: Dictionary = _below.get_or_add(parent, {}).get_or_add(table.id, {}) if parent else {}
-	var entity: Entity = siblings.get(row.key) if parent else root
+	var entity: _Entity = siblings.get(row.key) if parent else root
 	# Only damaged bytes repeat a key.
 	if parent and entity and entity.is_there:
 		return
@@ -140,7 +140,7 @@ func _add(row: Copy.Row, is_step: bool, edits: Changes.Updates, changes: Changes
 		entity.is_there = true
 		_edit(entity, row, edits, changes)
 	else:
-		entity = Entity.new()
+		entity = _Entity.new()
 		entity.parent = parent
 		entity.key = row.key
 		entity.table = table
@@ -149,16 +149,16 @@ func _add(row: Copy.Row, is_step: bool, edits: Changes.Updates, changes: Changes
 		siblings[row.key] = entity
 		if not parent:
 			root = entity
-		changes.steps.append(Changes.Step.new(Changes.Step.Kind.ADD, entity))
+		changes.steps.append(_Changes._Step.new(_Changes._Step._Kind.ADD, entity))
 	row.entity = entity
 
 
-func _edit(entity: Entity, row: Copy.Row, edits: Changes.Updates, changes: Changes) -> void:
+func _edit(entity: _Entity, row: _Copy._Row, edits: _Changes._Updates, changes: _Changes) -> void:
 	var values := _values_of(edits.table, row)
 	if entity.table != edits.table:
 		entity.table = edits.table
 		entity.values = values
-		changes.steps.append(Changes.Step.new(Changes.Step.Kind.RESHAPE, entity))
+		changes.steps.append(_Changes._Step.new(_Changes._Step._Kind.RESHAPE, entity))
 	elif values != entity.values:
 		entity.values = values
 		edits.entities.append(entity)
@@ -169,7 +169,7 @@ func _edit(entity: Entity, row: Copy.Row, edits: Changes.Updates, changes: Chang
 	entity.changed_at = changes.time
 
 
-static func _values_of(table: Table, row: Copy.Row) -> Array:
+static func _values_of(table: _Table, row: _Copy._Row) -> Array:
 	var values := []
 	for field in table.fields:
 		values.append(field.read(row.words, row.blobs))
@@ -177,7 +177,7 @@ static func _values_of(table: Table, row: Copy.Row) -> Array:
 
 
 # A table's number is above its parent's, so the last tables come first.
-func _removals(missing: Array[Entity]) -> Array[Changes.Step]:
+func _removals(missing: Array[_Entity]) -> Array[_Changes._Step]:
 	var by_table := {}
 	for entity in missing:
 		if entity.is_there:
@@ -186,11 +186,11 @@ func _removals(missing: Array[Entity]) -> Array[Changes.Step]:
 		if siblings.get(entity.key) == entity:
 			siblings.erase(entity.key)
 		_below.erase(entity)
-		var kind := Changes.Step.Kind.REMOVE if entity.parent.is_there else Changes.Step.Kind.DROP
-		by_table.get_or_add(-entity.table.index, []).append(Changes.Step.new(kind, entity))
+		var kind := _Changes._Step._Kind.REMOVE if entity.parent.is_there else _Changes._Step._Kind.DROP
+		by_table.get_or_add(-entity.table.index, []).append(_Changes._Step.new(kind, entity))
 	var order := by_table.keys()
 	order.sort()
-	var steps: Array[Changes.Step] = []
+	var steps: Array[_Changes._Step] = []
 	for index: int in order:
 		steps.append_array(by_table[index])
 	return steps

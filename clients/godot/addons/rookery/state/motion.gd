@@ -4,13 +4,13 @@ extends RefCounted
 ## A motion lasts as long as its row is predicted, from its spawning through the server's first frame of it. So it is
 ## also that row's identity on the screen.
 
-const Entity := preload("entity.gd")
-const Part := preload("part.gd")
-const Paths := preload("paths.gd")
+const _Entity := preload("entity.gd")
+const _Part := preload("part.gd")
+const _Paths := preload("paths.gd")
 
 const FADE_MS := 100.0
 
-var body: Body
+var body: _Body
 var drawn := {}
 
 ## For each field: its movement in the last step, and how far from the prediction it is still drawn.
@@ -19,12 +19,12 @@ var _errors := PackedFloat64Array()
 
 
 ## A predicted row at one moment.
-class Body:
-	var part: Part
+class _Body:
+	var part: _Part
 	var key: Variant
 	var row: Dictionary
 	## The server's row. A spawned row has none until a frame shows it.
-	var entity: Entity
+	var entity: _Entity
 	var values: Array
 
 
@@ -56,7 +56,7 @@ func correct(before: Array) -> void:
 ## Renews `drawn`. `ahead` is the share of the last step that is not shown yet.
 func draw(fade: float, ahead: float) -> void:
 	var part := body.part
-	Paths.assign_structs(drawn, body.row, part.table.shape)
+	_Paths.assign_structs(drawn, body.row, part.table.shape)
 	part.shift(drawn, _strides, -ahead)
 	part.fade_out(_errors, fade)
 	part.shift(drawn, _errors, 1.0)

@@ -3,8 +3,8 @@ extends RefCounted
 ##
 ## Each frame builds on the one before, so every frame that is made must be sent.
 
-const Field := preload("field.gd")
-const Writer := preload("writer.gd")
+const _Field := preload("field.gd")
+const _Writer := preload("writer.gd")
 
 const FIRST := 1
 const PACKED := 4
@@ -25,7 +25,7 @@ var _shown := 0
 
 
 ## A field of an input.
-class Part:
+class _Part:
 	var name: String
 	var kind: String
 	var is_optional: bool
@@ -42,7 +42,7 @@ class Part:
 	var last := 0.0
 
 	static func all_of(struct: Dictionary) -> Array:
-		return struct.get("fields", []).map(func(field: Dictionary) -> Part: return Part.new(field))
+		return struct.get("fields", []).map(func(field: Dictionary) -> _Part: return _Part.new(field))
 
 	func _init(given: Dictionary) -> void:
 		name = given.name
@@ -62,7 +62,7 @@ func _init(channel: int, offer: int, types: Array) -> void:
 	_offer = offer
 	for type: Dictionary in types:
 		_tags.append(type.type)
-		_types.append(Part.all_of(type))
+		_types.append(_Part.all_of(type))
 
 
 ## Rounds the input's `rounded()` fields in place, and returns whether `pack` takes it. Any other input travels as JSON.
@@ -73,7 +73,7 @@ func prepare(input: Variant) -> bool:
 
 ## Returns the frame of a prepared input. `received` counts the channel's frames, and `shown` is a match time or -1.
 func pack(input: Dictionary, received: int, n: int, shown: int) -> PackedByteArray:
-	var writer := Writer.new()
+	var writer := _Writer.new()
 	writer.varint(_channel * 8 + PACKED + (FIRST if _is_first else 0))
 	if _is_first:
 		writer.bits(_offer, 8)
@@ -101,7 +101,7 @@ static func _prepare(parts: Array, given: Variant, known: int) -> bool:
 	if given is not Dictionary:
 		return false
 	var fits := true
-	for part: Part in parts:
+	for part: _Part in parts:
 		if not given.has(part.name):
 			fits = fits and part.is_optional
 			continue
@@ -122,16 +122,16 @@ static func _prepare(parts: Array, given: Variant, known: int) -> bool:
 	return fits and known == given.size()
 
 
-static func _rounded(part: Part, value: float) -> float:
+static func _rounded(part: _Part, value: float) -> float:
 	var steps := floorf(value * part.scale / part.unit + 0.5)
 	if not (value >= part.low and value <= part.high and absf(steps) < STEPS_LIMIT):
 		return value
-	var nearest := Field.single(value) if part.rounding == "float" else steps * part.unit / part.scale
+	var nearest := _Field.single(value) if part.rounding == "float" else steps * part.unit / part.scale
 	return clampf(nearest, part.low, part.high) + 0.0
 
 
-static func _put_parts(writer: Writer, parts: Array, struct: Dictionary) -> void:
-	for part: Part in parts:
+static func _put_parts(writer: _Writer, parts: Array, struct: Dictionary) -> void:
+	for part: _Part in parts:
 		var given: Variant = struct.get(part.name)
 		if part.is_optional:
 			writer.bits(int(struct.has(part.name)), 1)
@@ -155,7 +155,7 @@ static func _put_parts(writer: Writer, parts: Array, struct: Dictionary) -> void
 
 
 # Writes a number in the first form that holds it exactly.
-static func _put_value(writer: Writer, part: Part, value: float) -> void:
+static func _put_value(writer: _Writer, part: _Part, value: float) -> void:
 	for form in FLOAT:
 		var scale := DECIMALS[form] if form else part.scale
 		var unit := 1.0 if form else part.unit
@@ -164,7 +164,7 @@ static func _put_value(writer: Writer, part: Part, value: float) -> void:
 			writer.bits(form, 3)
 			writer.number(steps - _steps_of(part.last, scale, unit))
 			return
-	var is_float := Field.single(value) == value
+	var is_float := _Field.single(value) == value
 	writer.bits(FLOAT if is_float else DOUBLE, 3)
 	for byte in (
 		PackedFloat32Array([value]).to_byte_array() if is_float else PackedFloat64Array([value]).to_byte_array()
@@ -177,7 +177,7 @@ static func _steps_of(value: float, scale: float, unit: float) -> int:
 	return int(steps) if absf(steps) < STEPS_LIMIT else 0
 
 
-static func _put_counter(writer: Writer, value: int, last: int) -> int:
+static func _put_counter(writer: _Writer, value: int, last: int) -> int:
 	var more := value - last
 	if more == 1:
 		writer.bits(0, 1)

@@ -1,15 +1,15 @@
 extends RefCounted
 ## The predicted rows of one table. Those of the root are some of its fields. A part is made for one schema and seat.
 
-const Field := preload("field.gd")
-const Part := preload("part.gd")
-const Paths := preload("paths.gd")
-const Table := preload("table.gd")
+const _Field := preload("field.gd")
+const _Part := preload("part.gd")
+const _Paths := preload("paths.gd")
+const _Table := preload("table.gd")
 
 var name: String
-var table: Table
+var table: _Table
 ## The fields of a row and of the structs in it, and their paths.
-var fields: Array[Field] = []
+var fields: Array[_Field] = []
 var paths: Array[Array] = []
 ## For each field, whether the step function has ever changed it.
 var stepped: Array[bool] = []
@@ -22,26 +22,26 @@ var _seat: int
 
 
 ## Returns what a name of `predict_rows` means, or null if the schema lacks it.
-static func named(root: Table, wanted: String, seat: int) -> Part:
+static func named(root: _Table, wanted: String, seat: int) -> _Part:
 	for child in root.children:
 		if child.key == "index" or not child.is_struct or not (wanted + ".").begins_with(child.name + "."):
 			continue
-		var part := Part.new(wanted, child, child.leaves(), seat)
+		var part := _Part.new(wanted, child, child.leaves(), seat)
 		if wanted == child.name:
 			if child.key == "seat":
 				part.only_key = seat
 			return part
 		part._owner = Array(wanted.trim_prefix(child.name + ".").split("."))
 		var at := part.paths.find(part._owner)
-		return part if at >= 0 and part.fields[at].type == Field.Type.INT else null
+		return part if at >= 0 and part.fields[at].type == _Field._Type.INT else null
 	var leaves: Array[Array] = []
 	for field in root.fields:
 		if (".".join(field.path) + ".").begins_with(wanted + "."):
 			leaves.append([field, field.path])
-	return Part.new(wanted, root, leaves, seat) if leaves else null
+	return _Part.new(wanted, root, leaves, seat) if leaves else null
 
 
-func _init(called: String, of: Table, leaves: Array[Array], seat: int) -> void:
+func _init(called: String, of: _Table, leaves: Array[Array], seat: int) -> void:
 	name = called
 	table = of
 	_seat = seat
@@ -54,8 +54,8 @@ func _init(called: String, of: Table, leaves: Array[Array], seat: int) -> void:
 ## Returns whether a row of the table is a predicted one.
 func owns(row: Variant, key: Variant) -> bool:
 	if _owner:
-		return Paths.is_equal(Paths.read(row, _owner), _seat)
-	return only_key == null or Paths.is_equal(key, only_key)
+		return _Paths.is_equal(_Paths.read(row, _owner), _seat)
+	return only_key == null or _Paths.is_equal(key, only_key)
 
 
 ## Returns the keys among these that may be those of predicted rows.
@@ -70,28 +70,28 @@ func rows_of(state: Dictionary) -> Dictionary:
 	if table.parent < 0:
 		var row := {}
 		for path in paths:
-			Paths.write(row, path, Paths.read(state, path))
+			_Paths.write(row, path, _Paths.read(state, path))
 		return {null: row}
-	var rows: Variant = Paths.read(state, table.path)
+	var rows: Variant = _Paths.read(state, table.path)
 	if rows is not Dictionary:
 		return {}
 	return {null: rows} if table.key == "none" else rows
 
 
 func values_of(row: Variant) -> Array:
-	return paths.map(func(path: Array) -> Variant: return Paths.read(row, path))
+	return paths.map(func(path: Array) -> Variant: return _Paths.read(row, path))
 
 
 ## Rounds the table's rows in a state as the node will. Those that are still as in `truth` need nothing.
 func round_in(state: Dictionary, truth: Dictionary) -> void:
 	if table.parent < 0:
 		for at in paths.size():
-			Paths.write(state, paths[at], fields[at].rounded(Paths.read(state, paths[at])))
+			_Paths.write(state, paths[at], fields[at].rounded(_Paths.read(state, paths[at])))
 		return
 	var rows := rows_of(state)
 	var true_rows := rows_of(truth)
 	for key: Variant in rows:
-		if not Paths.is_equal(rows[key], true_rows.get(key)):
+		if not _Paths.is_equal(rows[key], true_rows.get(key)):
 			table.rounded(rows[key])
 
 
@@ -107,14 +107,14 @@ func ways(from: Array, to: Array) -> PackedFloat64Array:
 ## Moves the smooth fields of a row by a multiple of these ways.
 func shift(row: Dictionary, by: PackedFloat64Array, times: float) -> void:
 	for at in by.size():
-		var value: Variant = Paths.read(row, paths[at]) if by[at] else null
+		var value: Variant = _Paths.read(row, paths[at]) if by[at] else null
 		if value is float or value is int:
-			Paths.write(row, paths[at], fields[at].moved(value, by[at] * times))
+			_Paths.write(row, paths[at], fields[at].moved(value, by[at] * times))
 
 
 ## Shrinks errors in place. One of a hundredth of the field's step is gone.
 func fade_out(errors: PackedFloat64Array, fade: float) -> void:
 	for at in errors.size():
 		errors[at] *= fade
-		if absf(errors[at] * fields[at].scale) < 0.01 and fields[at].type != Field.Type.FLOAT:
+		if absf(errors[at] * fields[at].scale) < 0.01 and fields[at].type != _Field._Type.FLOAT:
 			errors[at] = 0.0

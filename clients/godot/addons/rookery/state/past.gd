@@ -2,27 +2,27 @@ extends RefCounted
 ## The state as it was a moment ago. Changes wait here until their time is shown, and smooth fields are blended as
 ## docs/reference/protocol.md says.
 
-const Changes := preload("changes.gd")
-const Entity := preload("entity.gd")
-const Slot := preload("slot.gd")
-const StateTree := preload("tree.gd")
+const _Changes := preload("changes.gd")
+const _Entity := preload("entity.gd")
+const _Slot := preload("slot.gd")
+const _StateTree := preload("tree.gd")
 
 ## While nothing is drawn, frames wait no longer than this beyond the two ticks. The clock is never so far behind.
 const KEPT_MS := 1000.0
 const FRAMES_MAX := 1000
 
-var tree := StateTree.new()
+var tree := _StateTree.new()
 
-var _frames: Array[Changes] = []
+var _frames: Array[_Changes] = []
 
 
 ## Begins with these entities, parents first.
-func _init(entities: Array[Entity]) -> void:
+func _init(entities: Array[_Entity]) -> void:
 	for entity in entities:
 		tree.add(entity, entity.table, entity.values)
 
 
-func add(changes: Changes, tick_ms: float) -> void:
+func add(changes: _Changes, tick_ms: float) -> void:
 	if not changes.is_empty():
 		_frames.append(changes)
 	reach(float(_frames[0].time) if _frames.size() > FRAMES_MAX else changes.time - 2.0 * tick_ms - KEPT_MS)
@@ -45,7 +45,7 @@ func show(time: float, tick_ms: float) -> void:
 				_blend(updates, frame.time, time, tick_ms)
 
 
-func _blend(updates: Changes.Updates, end: float, time: float, tick_ms: float) -> void:
+func _blend(updates: _Changes._Updates, end: float, time: float, tick_ms: float) -> void:
 	var table := updates.table
 	var slots := tree.slots
 	var since := updates.since
@@ -54,7 +54,7 @@ func _blend(updates: Changes.Updates, end: float, time: float, tick_ms: float) -
 		var begin := end - tick_ms if end - since[at] > 1.5 * tick_ms else float(since[at])
 		if begin > time:
 			continue
-		var slot: Slot = slots.get(updates.entities[at])
+		var slot: _Slot = slots.get(updates.entities[at])
 		if not slot or slot.table != table:
 			continue
 		var part := (time - begin) / (end - begin)

@@ -10,12 +10,12 @@ signal counted(match_id: String, n: int)
 ## A frame has been applied to the match's copy.
 signal updated(match_id: String)
 
-const Channel := preload("channel.gd")
-const Copy := preload("copy.gd")
-const Layout := preload("layout.gd")
-const MsgPack := preload("../driver/msgpack.gd")
-const Packer := preload("packer.gd")
-const Reader := preload("reader.gd")
+const _Channel := preload("channel.gd")
+const _Copy := preload("copy.gd")
+const _Json := preload("../driver/json.gd")
+const _Layout := preload("layout.gd")
+const _Packer := preload("packer.gd")
+const _Reader := preload("reader.gd")
 
 const SCHEMA := 4
 const PACE := 5
@@ -32,7 +32,7 @@ var damage := ""
 ## The channels of the current connection, by their numbers.
 var _channels := {}
 ## The channel of the match that has ended last. Its join may be answered only after that.
-var _ended: Channel
+var _ended: _Channel
 
 
 ## A new connection begins.
@@ -53,10 +53,10 @@ func hear_message(message: Dictionary) -> void:
 
 ## Returns false for a damaged frame. The session then resumes on a new connection, which brings a new view.
 func hear_frame(frame: PackedByteArray) -> bool:
-	var reader := Reader.new(frame)
+	var reader := _Reader.new(frame)
 	reader.bits(8)
 	var head := reader.varint()
-	var channel: Channel = _channels.get(head >> 3)
+	var channel: _Channel = _channels.get(head >> 3)
 	var kind := head & 7
 	if not reader.damage and kind == SCHEMA:
 		_open(head >> 3, frame.slice(reader.at >> 3), reader)
@@ -78,7 +78,7 @@ func has(match_id: String) -> bool:
 
 
 ## Returns the match's channel once it has a view, or null.
-func channel_of(match_id: String) -> Channel:
+func channel_of(match_id: String) -> _Channel:
 	var channel := _find(match_id)
 	if not channel and _ended and _ended.match_id == match_id:
 		channel = _ended
@@ -100,46 +100,46 @@ func input(match_id: String, data: Variant, shown: float) -> Dictionary:
 	var packer := channel.packer
 	if packer and packer.prepare(data):
 		return {"data": data, "compact": func(n: int) -> PackedByteArray: return channel.packed(n, time, packer, data)}
-	var payload: PackedByteArray = data if data is PackedByteArray else MsgPack.encode(data)
+	var payload: PackedByteArray = data if data is PackedByteArray else _Json.write(data).to_utf8_buffer()
 	if payload.size() > COMPACT_MAX:
 		return {"data": data}
 	return {"data": data, "compact": func(n: int) -> PackedByteArray: return channel.compact(n, time, payload)}
 
 
-func _find(match_id: String) -> Channel:
-	for channel: Channel in _channels.values():
+func _find(match_id: String) -> _Channel:
+	for channel: _Channel in _channels.values():
 		if channel.match_id == match_id:
 			return channel
 	return null
 
 
-func _open(number: int, body: PackedByteArray, reader: Reader) -> void:
-	var match_id := Reader.text_of(body.slice(0, MATCH_ID_LENGTH))
+func _open(number: int, body: PackedByteArray, reader: _Reader) -> void:
+	var match_id := _Reader.text_of(body.slice(0, MATCH_ID_LENGTH))
 	var before := _find(match_id)
 	if before:
 		_channels.erase(before.number)
 	_channels.erase(number)
-	var layout := Layout.new(Reader.text_of(body.slice(MATCH_ID_LENGTH)))
+	var layout := _Layout.new(_Reader.text_of(body.slice(MATCH_ID_LENGTH)))
 	if layout.tables.is_empty():
 		reader.refuse("its schema is invalid")
 	else:
-		_channels[number] = Channel.new(number, match_id, Copy.new(layout))
+		_channels[number] = _Channel.new(number, match_id, _Copy.new(layout))
 
 
 # An offer of another version is not a list, and is ignored.
-func _take_offer(channel: Channel, body: PackedByteArray) -> void:
+func _take_offer(channel: _Channel, body: PackedByteArray) -> void:
 	var json := JSON.new()
-	if json.parse(Reader.text_of(body.slice(1))) == OK and json.data is Array:
-		channel.packer = Packer.new(channel.number, body[0], json.data)
+	if json.parse(_Reader.text_of(body.slice(1))) == OK and json.data is Array:
+		channel.packer = _Packer.new(channel.number, body[0], json.data)
 
 
-func _apply(channel: Channel, kind: int, reader: Reader) -> void:
+func _apply(channel: _Channel, kind: int, reader: _Reader) -> void:
 	channel.copy.apply(kind, reader)
 	if reader.damage:
 		_channels.erase(channel.number)
 		return
 	channel.bytes += reader.end >> 3
-	if kind == Copy.VIEW:
+	if kind == _Copy.VIEW:
 		channel.is_stale = false
 	if channel.is_confirmation_due():
 		wrote.emit(channel.confirmation())

@@ -3,32 +3,32 @@ extends RefCounted
 ##
 ## A scope copies and rounds the state that the step function works on, and lists the predicted rows in it.
 
-const Mirror := preload("mirror.gd")
-const Motion := preload("motion.gd")
-const Part := preload("part.gd")
-const Paths := preload("paths.gd")
-const Table := preload("table.gd")
+const _Mirror := preload("mirror.gd")
+const _Motion := preload("motion.gd")
+const _Part := preload("part.gd")
+const _Paths := preload("paths.gd")
+const _Table := preload("table.gd")
 
-var parts: Array[Part] = []
+var parts: Array[_Part] = []
 ## The names that the schema lacks.
 var unknown := PackedStringArray()
 
-var _mirror: Mirror
+var _mirror: _Mirror
 var _truth: Dictionary
-var _root: Table
+var _root: _Table
 var _seat: int
 var _is_one_row: bool
 
 
 ## With `is_one_row`, `names` is one table, and the row is that of the seat.
-func _init(mirror: Mirror, truth: Dictionary, names: PackedStringArray, seat: int, is_one_row: bool) -> void:
+func _init(mirror: _Mirror, truth: Dictionary, names: PackedStringArray, seat: int, is_one_row: bool) -> void:
 	_mirror = mirror
 	_truth = truth
 	_root = mirror.root.table
 	_seat = seat
 	_is_one_row = is_one_row
 	for name in names:
-		var part := Part.named(_root, name, seat)
+		var part := _Part.named(_root, name, seat)
 		if part and is_one_row:
 			part.only_key = seat
 		if part and (not is_one_row or (part.table.name == name and part.table.key in ["seat", "int"])):
@@ -48,7 +48,7 @@ func copy() -> Dictionary:
 	var state := {}
 	for part in parts:
 		var row: Variant = part.rows_of(_truth).get(_seat)
-		Paths.write(state, part.table.path, {} if row == null else {_seat: row.duplicate(true)})
+		_Paths.write(state, part.table.path, {} if row == null else {_seat: row.duplicate(true)})
 	return state
 
 
@@ -79,7 +79,7 @@ func bodies(state: Dictionary) -> Dictionary:
 		for key: Variant in part.candidates(rows):
 			if rows[key] is not Dictionary or not part.owns(rows[key], key):
 				continue
-			var body := Motion.Body.new()
+			var body := _Motion._Body.new()
 			body.part = part
 			body.key = key
 			body.row = rows[key]

@@ -4,14 +4,14 @@ extends RefCounted
 ## A row keeps one dictionary for as long as it is shown, whether its values come from the past or from a prediction.
 ## The screen takes that dictionary over, and the past goes on with another that nobody sees.
 
-const Entity := preload("entity.gd")
-const Motion := preload("motion.gd")
-const Part := preload("part.gd")
-const Paths := preload("paths.gd")
-const Slot := preload("slot.gd")
-const StateTree := preload("tree.gd")
+const _Entity := preload("entity.gd")
+const _Motion := preload("motion.gd")
+const _Part := preload("part.gd")
+const _Paths := preload("paths.gd")
+const _Slot := preload("slot.gd")
+const _StateTree := preload("tree.gd")
 
-var _tree: StateTree
+var _tree: _StateTree
 ## The dictionaries that are shown for entities of the past.
 var _objects := {}
 ## The entities of the past whose place a prediction has filled or emptied in this drawing.
@@ -23,77 +23,77 @@ var _fade := 1.0
 
 
 ## A row that is predicted, or has just been.
-class Stand:
+class _Stand:
 	var object := {}
 	## None once the row follows the past again.
-	var motion: Motion
-	var entity: Entity
+	var motion: _Motion
+	var entity: _Entity
 	## How far from its place each field is still drawn, after the row has passed from the past to the prediction or back.
 	var offsets := PackedFloat64Array()
 
 
 ## The rows that the screen draws for one part.
-class Stands:
-	var part: Part
+class _Stands:
+	var part: _Part
 	var rows := {}
 	## The keys of the rows of the past that are hidden.
 	var hidden := {}
 
 
-func _init(tree: StateTree) -> void:
+func _init(tree: _StateTree) -> void:
 	_tree = tree
 
 
 ## Begins a drawing, before the past is blended. The past is shown in the place of predictions that are not `going`.
 func begin(now: float, going: Array) -> void:
-	_fade = Motion.fade_of(_drawn_at, now)
+	_fade = _Motion.fade_of(_drawn_at, now)
 	_drawn_at = now
 	_covered.clear()
 	for prediction: Object in _stands.keys():
 		if prediction not in going:
-			for stands: Stands in _stands[prediction].values():
+			for stands: _Stands in _stands[prediction].values():
 				_lift(stands)
 			_stands.erase(prediction)
 
 
 ## Shows the rows of a prediction. `state` is its state after all inputs.
-func cover(prediction: Object, parts: Array[Part], state: Dictionary, motions: Array) -> void:
+func cover(prediction: Object, parts: Array[_Part], state: Dictionary, motions: Array) -> void:
 	var all: Dictionary = _stands.get_or_add(prediction, {})
-	for stands: Stands in all.values():
+	for stands: _Stands in all.values():
 		var old := stands.part
-		if not parts.any(func(part: Part) -> bool: return part.name == old.name and part.table.id == old.table.id):
+		if not parts.any(func(part: _Part) -> bool: return part.name == old.name and part.table.id == old.table.id):
 			_lift(stands)
 			all.erase(old.name)
 	for part in parts:
 		if not all.has(part.name):
-			all[part.name] = Stands.new()
-		var stands: Stands = all[part.name]
+			all[part.name] = _Stands.new()
+		var stands: _Stands = all[part.name]
 		if stands.part != part:
 			stands.part = part
-			for stand: Stand in stands.rows.values():
+			for stand: _Stand in stands.rows.values():
 				stand.offsets.clear()
 		var ahead := {}
-		for motion: Motion in motions:
+		for motion: _Motion in motions:
 			if motion.body.part == part:
 				ahead[motion.body.key] = motion
 		if part.table.parent >= 0:
 			_cover_table(stands, ahead, part.rows_of(state))
 			continue
 		for path in part.paths:
-			_tree.root_slot.place(path, Paths.read(ahead[null].drawn, path))
+			_tree.root_slot.place(path, _Paths.read(ahead[null].drawn, path))
 
 
 ## Ends a drawing: the dictionaries that no prediction has filled follow the past.
 func end() -> void:
-	for entity: Entity in _objects.keys():
-		var slot: Slot = _tree.slots.get(entity)
+	for entity: _Entity in _objects.keys():
+		var slot: _Slot = _tree.slots.get(entity)
 		if not slot:
 			_objects.erase(entity)
 		elif not _covered.has(entity):
-			slot.show(Paths.assign_all(_objects[entity], slot.value))
+			slot.show(_Paths.assign_all(_objects[entity], slot.value))
 
 
-func _cover_table(stands: Stands, ahead: Dictionary, predicted: Dictionary) -> void:
+func _cover_table(stands: _Stands, ahead: Dictionary, predicted: Dictionary) -> void:
 	var part := stands.part
 	var pasts := _tree.entities_of(part.table)
 	var keys := ahead.merged(stands.rows).merged(stands.hidden)
@@ -102,13 +102,14 @@ func _cover_table(stands: Stands, ahead: Dictionary, predicted: Dictionary) -> v
 			keys[key] = true
 	stands.hidden.clear()
 	for key: Variant in keys:
-		var past: Entity = pasts.get(key)
-		var slot: Slot = _tree.slots.get(past)
-		var motion: Motion = ahead.get(key)
-		var last: Stand = stands.rows.get(key)
+		var past: _Entity = pasts.get(key)
+		var slot: _Slot = _tree.slots.get(past)
+		var motion: _Motion = ahead.get(key)
+		var last: _Stand = stands.rows.get(key)
 		var is_last := last != null and (last.entity == null or last.entity == past)
 		var was_predicted := slot != null and ((is_last and last.motion != null) or part.owns(slot.value, key))
-		if was_predicted and not motion and not predicted.has(key):
+		# The state of a single predicted row says nothing of the others.
+		if was_predicted and not motion and not predicted.has(key) and part.only_key in [null, key]:
 			# The row is gone in the present, so the past must not bring it back.
 			_covered[past] = true
 			stands.hidden[key] = true
@@ -131,10 +132,10 @@ func _cover_table(stands: Stands, ahead: Dictionary, predicted: Dictionary) -> v
 
 
 # Returns the stand of a predicted row, with its values.
-func _lead(last: Stand, motion: Motion, past: Entity) -> Stand:
+func _lead(last: _Stand, motion: _Motion, past: _Entity) -> _Stand:
 	var stand := last
 	if not last or last.motion != motion:
-		stand = Stand.new()
+		stand = _Stand.new()
 		stand.motion = motion
 		if past and past == motion.body.entity:
 			var shown: Dictionary = last.object if last and last.entity == past else _tree.slots[past].value
@@ -143,12 +144,12 @@ func _lead(last: Stand, motion: Motion, past: Entity) -> Stand:
 	stand.entity = motion.body.entity
 	if past and past == stand.entity:
 		_take_over(past, stand.object)
-	Paths.assign_all(stand.object, motion.drawn)
+	_Paths.assign_all(stand.object, motion.drawn)
 	return stand
 
 
 # Returns the stand of a row that follows the past again, with its values, until it has got there.
-func _release(part: Part, stand: Stand, past: Entity) -> Stand:
+func _release(part: _Part, stand: _Stand, past: _Entity) -> _Stand:
 	if not stand or not past:
 		return null
 	var row: Dictionary = _tree.slots[past].value
@@ -159,11 +160,11 @@ func _release(part: Part, stand: Stand, past: Entity) -> Stand:
 	elif Array(stand.offsets).all(is_zero_approx):
 		return null
 	_take_over(past, stand.object)
-	Paths.assign_all(stand.object, row)
+	_Paths.assign_all(stand.object, row)
 	return stand
 
 
-func _lift(stands: Stands) -> void:
+func _lift(stands: _Stands) -> void:
 	var part := stands.part
 	if part.table.parent < 0:
 		_tree.root_slot.write(_tree.root_slot.table.fields)
@@ -173,12 +174,12 @@ func _lift(stands: Stands) -> void:
 
 
 # Shows this dictionary for an entity from now on. If it was the past's own, the past makes the row anew.
-func _take_over(entity: Entity, object: Dictionary) -> void:
-	var slot: Slot = _tree.slots[entity]
+func _take_over(entity: _Entity, object: Dictionary) -> void:
+	var slot: _Slot = _tree.slots[entity]
 	_objects[entity] = object
 	if not is_same(object, slot.value):
 		return
-	for other: Entity in _tree.slots.keys() if slot.table.children else [entity]:
+	for other: _Entity in _tree.slots.keys() if slot.table.children else [entity]:
 		var above := other
 		while above and above != entity:
 			above = above.parent
@@ -187,16 +188,16 @@ func _take_over(entity: Entity, object: Dictionary) -> void:
 
 
 # Sets or removes a row of a top-level table. After an upgrade the past may lack the table for a moment.
-func _put(part: Part, key: Variant, row: Variant) -> void:
+func _put(part: _Part, key: Variant, row: Variant) -> void:
 	for table in _tree.root_slot.table.children:
 		if table.id != part.table.id:
 			continue
-		var place := Slot.new(_tree.root_slot, table, key)
+		var place := _Slot.new(_tree.root_slot, table, key)
 		if row == null:
 			place.hide()
 		else:
 			place.show(row)
 
 
-static func _offsets(part: Part, from: Dictionary, to: Dictionary) -> PackedFloat64Array:
+static func _offsets(part: _Part, from: Dictionary, to: Dictionary) -> PackedFloat64Array:
 	return part.ways(part.values_of(from), part.values_of(to))

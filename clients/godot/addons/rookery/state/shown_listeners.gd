@@ -3,8 +3,8 @@ extends RefCounted
 ##
 ## So the game hears of exactly the rows that are drawn, and nothing piles up while nothing is drawn.
 
-const Paths := preload("paths.gd")
-const Table := preload("table.gd")
+const _Paths := preload("paths.gd")
+const _Table := preload("table.gd")
 
 ## Whether signals are being emitted. The drawing must not change meanwhile.
 var is_telling := false
@@ -18,7 +18,7 @@ var _changed: Array[Array] = []
 
 
 ## A row of the drawing before: one that the listener has heard of, or one on the way to those.
-class Known:
+class _Known:
 	var row: Variant
 	var key: Variant
 	var parents: Array
@@ -33,12 +33,12 @@ func add(rows: RookeryRows) -> void:
 	order.sort_custom(func(one: RookeryRows, other: RookeryRows) -> bool: return one.table < other.table)
 	var all := {}
 	for one: RookeryRows in order:
-		all[one] = _all.get(one, Known.new())
+		all[one] = _all.get(one, _Known.new())
 	_all = all
 
 
 ## Emits removals with children before their parents, then additions with parents first, then changes.
-func tell(root: Dictionary, table: Table) -> void:
+func tell(root: Dictionary, table: _Table) -> void:
 	for rows: RookeryRows in _all.keys():
 		if rows._is_stopped:
 			_all.erase(rows)
@@ -60,7 +60,7 @@ func tell(root: Dictionary, table: Table) -> void:
 
 
 # Returns the tables from a child of `from` to the one of this name.
-static func _way_to(from: Table, name: String) -> Array:
+static func _way_to(from: _Table, name: String) -> Array:
 	for child in from.children:
 		if child.name == name:
 			return [child]
@@ -71,19 +71,19 @@ static func _way_to(from: Table, name: String) -> Array:
 	return []
 
 
-func _emit(rows: RookeryRows, event: StringName, known: Known, before: Variant = null) -> void:
+func _emit(rows: RookeryRows, event: StringName, known: _Known, before: Variant = null) -> void:
 	rows._tell(event, known.parents, known.row, known.key, before)
 
 
-func _visit(rows: RookeryRows, holder: Known, value: Variant, way: Array, parents: Array) -> void:
-	var table: Table = way[0]
-	var found: Variant = Paths.read(value, table.path)
+func _visit(rows: RookeryRows, holder: _Known, value: Variant, way: Array, parents: Array) -> void:
+	var table: _Table = way[0]
+	var found: Variant = _Paths.read(value, table.path)
 	var by_id := _by_id(table, found)
 	var last := holder.below
 	var wants_changes := way.size() == 1 and not rows.changed.get_connections().is_empty()
 	var is_simple := way.size() == 1 and not wants_changes and table.key != "index"
 	for id: Variant in by_id:
-		var known: Known = last.get(id)
+		var known: _Known = last.get(id)
 		if is_simple and known and is_same(known.row, by_id[id]):
 			continue
 		var key: Variant = by_id[id] if table.key == "index" else id
@@ -92,7 +92,7 @@ func _visit(rows: RookeryRows, holder: Known, value: Variant, way: Array, parent
 			_forget(rows, last, [id])
 			known = null
 		if not known:
-			known = Known.new()
+			known = _Known.new()
 			last[id] = known
 		known.row = row
 		known.key = key
@@ -106,7 +106,7 @@ func _visit(rows: RookeryRows, holder: Known, value: Variant, way: Array, parent
 
 
 # Returns a table's rows by what tells them apart. For a list it returns their places, and a plain item goes by itself.
-static func _by_id(table: Table, found: Variant) -> Dictionary:
+static func _by_id(table: _Table, found: Variant) -> Dictionary:
 	if table.key == "none":
 		return {} if found == null else {null: found}
 	if table.key != "index":
@@ -124,21 +124,21 @@ static func _by_id(table: Table, found: Variant) -> Dictionary:
 	return places
 
 
-func _compare(rows: RookeryRows, known: Known, table: Table, wants_changes: bool) -> void:
+func _compare(rows: RookeryRows, known: _Known, table: _Table, wants_changes: bool) -> void:
 	if not known.is_told:
 		known.is_told = true
 		_added.append([rows, &"added", known])
-	elif not wants_changes or Paths.is_equal(known.row, known.before):
+	elif not wants_changes or _Paths.is_equal(known.row, known.before):
 		return
 	elif known.before != null:
 		_changed.append([rows, &"changed", known, known.before])
 	if wants_changes:
-		known.before = Paths.copy_structs(known.row, table.shape) if table.is_struct else known.row
+		known.before = _Paths.copy_structs(known.row, table.shape) if table.is_struct else known.row
 
 
 func _forget(rows: RookeryRows, siblings: Dictionary, ids: Array) -> void:
 	for id: Variant in ids:
-		var known: Known = siblings[id]
+		var known: _Known = siblings[id]
 		siblings.erase(id)
 		if known.is_told:
 			_removed.append([rows, &"removed", known])

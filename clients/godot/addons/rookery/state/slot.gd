@@ -1,27 +1,27 @@
 extends RefCounted
 ## An entity's place in a tree, and the game's object for it.
 
-const Field := preload("field.gd")
-const Paths := preload("paths.gd")
-const Slot := preload("slot.gd")
-const Table := preload("table.gd")
+const _Field := preload("field.gd")
+const _Paths := preload("paths.gd")
+const _Slot := preload("slot.gd")
+const _Table := preload("table.gd")
 
-var parent: Slot
+var parent: _Slot
 var key: Variant
-var table: Table
+var table: _Table
 var values: Array
 ## The row as the game sees it: a struct, a plain value or a collection.
 var value: Variant
 
 
-func _init(above: Slot, of: Table, at: Variant) -> void:
+func _init(above: _Slot, of: _Table, at: Variant) -> void:
 	parent = above
 	table = of
 	key = at
 
 
 ## Gives these fields of the row their `values`.
-func write(fields: Array[Field]) -> void:
+func write(fields: Array[_Field]) -> void:
 	for field in fields:
 		place(field.path, values[field.index])
 
@@ -29,7 +29,7 @@ func write(fields: Array[Field]) -> void:
 ## Sets what is at a path of the row. The empty path is the row itself.
 func place(path: Array, part: Variant) -> void:
 	if path:
-		Paths.write(value, path, part)
+		_Paths.write(value, path, part)
 	else:
 		value = part
 		show(part)
@@ -42,7 +42,7 @@ func show(row: Variant) -> void:
 	if table.key == "none":
 		parent.place(table.path, row)
 		return
-	var rows: Variant = Paths.read(parent.value, table.path)
+	var rows: Variant = _Paths.read(parent.value, table.path)
 	if table.key == "index" and rows is Array:
 		if key >= rows.size():
 			rows.resize(key + 1)
@@ -53,7 +53,7 @@ func show(row: Variant) -> void:
 
 ## Empties the slot's place in its parent.
 func hide() -> void:
-	var rows: Variant = Paths.read(parent.value, table.path)
+	var rows: Variant = _Paths.read(parent.value, table.path)
 	if table.key == "none":
 		parent.place(table.path, null)
 	elif rows is Dictionary:

@@ -3,9 +3,9 @@ extends RefCounted
 ##
 ## A table holds its children, and knows its parent only by number: a cycle of references would never be freed.
 
-const Field := preload("field.gd")
-const Paths := preload("paths.gd")
-const Table := preload("table.gd")
+const _Field := preload("field.gd")
+const _Paths := preload("paths.gd")
+const _Table := preload("table.gd")
 
 var index: int
 ## The number of the parent table, or -1 for the root.
@@ -20,24 +20,24 @@ var key: String
 ## Whether a row is one value, and whether it is a struct. Otherwise it is a collection.
 var is_plain: bool
 var is_struct := true
-var fields: Array[Field] = []
-var smooth: Array[Field] = []
-var children: Array[Table] = []
+var fields: Array[_Field] = []
+var smooth: Array[_Field] = []
+var children: Array[_Table] = []
 ## The structs within a row: by each one's name, those within it.
 var shape := {}
-## For each column: 0 for a word, or `Field.Type.TEXT` or `Field.Type.BYTES`.
+## For each column: 0 for a word, or the type of a field of text or bytes.
 var kinds := PackedInt32Array()
 var smooth_columns := PackedInt32Array()
 var smooth_masks := PackedInt32Array()
 var other_columns := PackedInt32Array()
 
 
-func _init(given: Dictionary, number: int, above: Table) -> void:
+func _init(given: Dictionary, number: int, above: _Table) -> void:
 	index = number
 	path = given.get("path", [])
 	key = given.key
 	for one: Dictionary in given.get("fields", []):
-		_add_field(Field.new(one))
+		_add_field(_Field.new(one))
 	is_plain = not fields.is_empty() and fields[0].path.is_empty()
 	is_struct = not is_plain
 	id = JSON.stringify([path, "int" if key == "seat" else key, is_plain, is_plain and fields[0].names == ["set"]])
@@ -86,9 +86,9 @@ func rounded(row: Variant) -> Variant:
 		return fields[0].rounded(row) if is_plain else children[0].all_rounded(row)
 	if row is Dictionary:
 		for field in fields:
-			Paths.write(row, field.path, field.rounded(Paths.read(row, field.path)))
+			_Paths.write(row, field.path, field.rounded(_Paths.read(row, field.path)))
 		for child in children:
-			Paths.write(row, child.path, child.all_rounded(Paths.read(row, child.path)))
+			_Paths.write(row, child.path, child.all_rounded(_Paths.read(row, child.path)))
 	return row
 
 
@@ -97,12 +97,12 @@ func all_rounded(rows: Variant) -> Variant:
 		return empty()
 	if key == "none":
 		return rounded(rows)
-	for at: Variant in Paths.keys_of(rows):
+	for at: Variant in _Paths.keys_of(rows):
 		rows[at] = rounded(rows[at])
 	return rows
 
 
-func _add_field(field: Field) -> void:
+func _add_field(field: _Field) -> void:
 	field.index = fields.size()
 	fields.append(field)
 	if field.is_optional:
@@ -113,8 +113,8 @@ func _add_field(field: Field) -> void:
 		smooth_masks.append(field.mask)
 		_add_column(smooth_columns, 0)
 		return
-	_add_column(other_columns, field.type if field.type >= Field.Type.TEXT else 0)
-	if field.type == Field.Type.DOUBLE:
+	_add_column(other_columns, field.type if field.type >= _Field._Type.TEXT else 0)
+	if field.type == _Field._Type.DOUBLE:
 		_add_column(other_columns, 0)
 
 

@@ -3,15 +3,15 @@ extends RefCounted
 ##
 ## A world has one tree for the newest state, and one for the past that it shows.
 
-const Changes := preload("changes.gd")
-const Entity := preload("entity.gd")
-const Paths := preload("paths.gd")
-const Slot := preload("slot.gd")
-const Table := preload("table.gd")
+const _Changes := preload("changes.gd")
+const _Entity := preload("entity.gd")
+const _Paths := preload("paths.gd")
+const _Slot := preload("slot.gd")
+const _Table := preload("table.gd")
 
 ## The state. It is the same dictionary for as long as the tree lives.
 var root := {}
-var root_slot: Slot
+var root_slot: _Slot
 ## The slot of each entity, parents first.
 var slots := {}
 
@@ -20,20 +20,20 @@ var _tops := {}
 
 
 ## Applies a frame. Returns the slots that came and went, each as `[is_added, Slot]`.
-func apply(changes: Changes) -> Array[Array]:
+func apply(changes: _Changes) -> Array[Array]:
 	var comings: Array[Array] = []
 	for step in changes.steps:
-		var slot: Slot = slots.get(step.entity)
-		if step.kind == Changes.Step.Kind.ADD:
+		var slot: _Slot = slots.get(step.entity)
+		if step.kind == _Changes._Step._Kind.ADD:
 			comings.append([true, add(step.entity, step.table, step.values)])
-		elif step.kind == Changes.Step.Kind.RESHAPE:
+		elif step.kind == _Changes._Step._Kind.RESHAPE:
 			_reshape(slot, step.table, step.values)
 		else:
 			slots.erase(step.entity)
 			if slot.parent == root_slot:
 				entities_of(slot.table).erase(slot.key)
 			# A row that is removed keeps its children, for the signals.
-			if step.kind == Changes.Step.Kind.REMOVE:
+			if step.kind == _Changes._Step._Kind.REMOVE:
 				slot.hide()
 			comings.append([false, slot])
 	for updates in changes.updates:
@@ -42,8 +42,8 @@ func apply(changes: Changes) -> Array[Array]:
 
 
 ## Gives an entity a new slot and a new object.
-func add(entity: Entity, table: Table, values: Array) -> Slot:
-	var slot := Slot.new(slots.get(entity.parent), table, entity.key)
+func add(entity: _Entity, table: _Table, values: Array) -> _Slot:
+	var slot := _Slot.new(slots.get(entity.parent), table, entity.key)
 	slot.values = values
 	slots[entity] = slot
 	if not slot.parent:
@@ -60,15 +60,15 @@ func add(entity: Entity, table: Table, values: Array) -> Slot:
 
 
 ## Returns the entities of a top-level table by their keys.
-func entities_of(table: Table) -> Dictionary:
+func entities_of(table: _Table) -> Dictionary:
 	return _tops.get_or_add(table.id, {})
 
 
-func _update(updates: Changes.Updates) -> void:
+func _update(updates: _Changes._Updates) -> void:
 	var fields := updates.table.smooth if updates.are_moves else updates.table.fields
 	var entities := updates.entities
 	for at in entities.size():
-		var slot: Slot = slots[entities[at]]
+		var slot: _Slot = slots[entities[at]]
 		var values := updates.values[at]
 		slot.values = values
 		for field in fields:
@@ -79,18 +79,18 @@ func _update(updates: Changes.Updates) -> void:
 
 
 # The schema has changed: the row loses what the new one lacks, and gets its new collections.
-func _reshape(slot: Slot, table: Table, values: Array) -> void:
+func _reshape(slot: _Slot, table: _Table, values: Array) -> void:
 	var old := slot.table
 	slot.table = table
 	slot.values = values
-	var old_ids := old.children.map(func(child: Table) -> String: return child.id)
+	var old_ids := old.children.map(func(child: _Table) -> String: return child.id)
 	if table.is_struct and not old.is_struct:
 		slot.place([], {})
 	elif table.is_struct:
 		var kept := {}
 		for child in table.children:
 			if child.id in old_ids:
-				Paths.write(kept, child.path, Paths.read(slot.value, child.path))
+				_Paths.write(kept, child.path, _Paths.read(slot.value, child.path))
 		slot.value.clear()
 		slot.value.merge(kept)
 	slot.write(table.fields)

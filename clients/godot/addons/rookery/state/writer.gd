@@ -1,7 +1,7 @@
 extends RefCounted
 ## Writes the varints and the stream of bits of a frame for the node.
 
-const Reader := preload("reader.gd")
+const _Reader := preload("reader.gd")
 
 ## The first byte of each frame of synced state.
 const MARK := 0xC1
@@ -42,7 +42,7 @@ func count(value: int) -> void:
 func number(value: int) -> void:
 	var zigzag := value * 2 if value >= 0 else -value * 2 - 1
 	var ones := 0
-	while zigzag >> Reader.WIDTHS[ones]:
+	while zigzag >> _Reader.WIDTHS[ones]:
 		ones += 1
 	bits((1 << ones) - 1, mini(ones + 1, 6))
-	bits(zigzag, Reader.WIDTHS[ones])
+	bits(zigzag, _Reader.WIDTHS[ones])

@@ -1,0 +1,192 @@
+@tool
+class_name RookeryBinder
+extends RookeryFollower
+## Sets properties of nodes to the fields of a row in each frame. Smooth fields move evenly between the server's ticks.
+##
+## In a scene that a [RookerySpawner] makes for [member RookeryFollower.table], the row is that scene's. Elsewhere it is
+## the player's own row of the table, or without a table the root of the state.[br]
+## The inspector lists the row's fields under [b]Fields[/b]. Give a field the path of a property, from the binder's
+## parent: [code]position:x[/code], [code]rotation[/code] or [code]Name:text[/code]. Commas separate several paths.
+
+## A field that is not smooth has its first value, or another one. The field need not be bound.
+signal field_changed(field: String, value: Variant)
+
+const _Paths := preload("../state/paths.gd")
+
+const _PREFIX := "fields/"
+
+## The row as it is drawn. It is empty while there is none.
+var row := {}
+## The row's key, such as a seat.
+var key: Variant
+## Whether the row is the player's own.
+var is_own := false
+
+# The paths of properties by the names of fields, as they were typed.
+var _paths := {}
+var _bindings: Array[_Binding] = []
+# The fields of `field_changed`.
+var _told: Array[_Binding] = []
+var _is_held := false
+var _own_path := []
+
+
+class _Binding:
+	var field: String
+	var path: Array
+	# The target, which a field that is only told of lacks.
+	var node: Node
+	var property: NodePath
+	var type: int
+	var last: Variant
+
+
+func _init() -> void:
+	process_priority = -100
+
+
+## Binds a field to a property as the inspector does. An empty [param path] unbinds it.
+func bind(field: String, path: String) -> void:
+	_paths[field] = path.strip_edges()
+	if not _paths[field]:
+		_paths.erase(field)
+	update_configuration_warnings()
+	_use(_world)
+
+
+func _set(property: StringName, value: Variant) -> bool:
+	if property.begins_with(_PREFIX):
+		bind(property.trim_prefix(_PREFIX), str(value))
+	return property.begins_with(_PREFIX)
+
+
+func _get(property: StringName) -> Variant:
+	return _paths.get(property.trim_prefix(_PREFIX), "") if property.begins_with(_PREFIX) else null
+
+
+func _get_property_list() -> Array[Dictionary]:
+	var fields := _Schemas.fields(_Schemas.tables(), table) if Engine.is_editor_hint() else PackedStringArray()
+	for field: String in _paths:
+		if field not in fields:
+			fields.append(field)
+	var properties: Array[Dictionary] = []
+	for field in fields:
+		var property := {"name": _PREFIX + field, "type": TYPE_STRING, "hint": PROPERTY_HINT_PLACEHOLDER_TEXT}
+		property["hint_string"] = "not bound"
+		property["usage"] = PROPERTY_USAGE_DEFAULT if _paths.has(field) else PROPERTY_USAGE_EDITOR
+		properties.append(property)
+	return properties
+
+
+func _hold(held: Dictionary, at: Variant, is_players: bool) -> void:
+	_is_held = true
+	row = held
+	key = at
+	is_own = is_players
+
+
+func _fits(candidate: _Table) -> bool:
+	return candidate.key != "none" and candidate.is_struct
+
+
+func _check_scene() -> PackedStringArray:
+	var faults := PackedStringArray()
+	for field: String in _paths:
+		for path: String in _paths[field].split(","):
+			if get_parent() and not _resolve(field, path):
+				var advice := "Write it as `position:x` or `Child:text`, from the binder's parent."
+				faults.append('The field "%s" is bound to "%s", which is no property. %s' % [field, path, advice])
+	return faults
+
+
+func _check_names(tables: Array[_Table]) -> PackedStringArray:
+	var faults := PackedStringArray()
+	if table:
+		faults = _Schemas.check(table, _Schemas.names(tables, _fits), "map or list of structs")
+	if faults:
+		return faults
+	var fields := _Schemas.fields(tables, table)
+	for field: String in _paths:
+		if field not in fields:
+			var hint := "" if table else " For the rows of a map or list, set the table."
+			faults.append(_Schemas.check(field, fields, "field")[0] + hint)
+	return faults
+
+
+func _begin(_is_valid: bool) -> void:
+	for field: String in _paths:
+		for path: String in _paths[field].split(","):
+			_bindings.append(_resolve(field, path))
+	_bindings = _bindings.filter(is_instance_valid)
+	var found := _world._mirror.layout.find(table)
+	if not found:
+		return
+	_own_path = found.path
+	if table and not _is_held and (found.parent > 0 or found.key not in ["seat", "int"]):
+		push_error('Rookery: %s has no row: "%s" is not by seat, and no spawner made the scene.' % [get_path(), table])
+	for leaf in found.leaves():
+		if not leaf[0].is_smooth:
+			var binding := _Binding.new()
+			binding.field = ".".join(leaf[1])
+			binding.path = leaf[1]
+			_told.append(binding)
+	_write()
+
+
+func _work() -> void:
+	_world._draw_once()
+	_write()
+	if field_changed.get_connections():
+		_tell()
+
+
+func _end() -> void:
+	_bindings.clear()
+	_told.clear()
+
+
+func _write() -> void:
+	if not _is_held:
+		_find_row()
+	for binding in _bindings:
+		var value: Variant = row.get(binding.field) if binding.path.size() == 1 else _Paths.read(row, binding.path)
+		if value == null or is_same(value, binding.last) or not is_instance_valid(binding.node):
+			continue
+		binding.last = value
+		binding.node.set_indexed(binding.property, type_convert(value, binding.type) if binding.type else value)
+
+
+func _tell() -> void:
+	for binding: _Binding in _told.duplicate():
+		var value: Variant = _Paths.read(row, binding.path)
+		if row and not _Paths.is_equal(value, binding.last):
+			binding.last = value
+			field_changed.emit(binding.field, value)
+
+
+func _find_row() -> void:
+	var found: Variant = _world.shown
+	if table:
+		key = _world.seat
+		is_own = true
+		found = _Paths.read(found, _own_path)
+		found = found.get(key) if found is Dictionary else null
+	row = found if found is Dictionary else {}
+
+
+# Returns null unless the path leads to a property. Its first part is a property of the parent, or else a node.
+func _resolve(field: String, path: String) -> _Binding:
+	var parts := path.replace(" :", ":").replace(": ", ":").strip_edges().split(":", false)
+	var node := get_parent()
+	if parts and parts[0] not in node:
+		node = node.get_node_or_null(parts[0])
+		parts = parts.slice(1)
+	if not node or parts.is_empty() or parts[0] not in node:
+		return null
+	var binding := _Binding.new()
+	binding.field = field
+	binding.path = Array(field.split("."))
+	binding.node = node
+	binding.property = NodePath(":".join(parts))
+	binding.type = typeof(node.get_indexed(binding.property))
+	return binding if binding.type != TYPE_NIL or parts.size() == 1 else null

@@ -1,0 +1,49 @@
+@tool
+extends RefCounted
+## What the editor knows of the game's state: the schemas in the classes that `rookery sdk --lang gdscript` writes.
+
+const _Layout := preload("../state/layout.gd")
+const _Table := preload("../state/table.gd")
+
+const MISSING := "The names cannot be checked without the state's classes. Run `rookery sdk` in the game's folder."
+
+
+## Returns the tables of all schemas in the project.
+static func tables() -> Array[_Table]:
+	var found: Array[_Table] = []
+	for global in ProjectSettings.get_global_class_list():
+		if global.base != &"RookeryView" or not ResourceLoader.exists(global.path):
+			continue
+		var schema: Variant = (load(global.path) as Script).get_script_constant_map().get("SCHEMA")
+		if schema is String:
+			found.append_array(_Layout.new(schema).tables)
+	return found
+
+
+## Returns the names of the tables for which `fits` is true.
+static func names(all: Array[_Table], fits: Callable) -> PackedStringArray:
+	var found := PackedStringArray()
+	for table in all:
+		if table.path and fits.call(table) and table.name not in found:
+			found.append(table.name)
+	return found
+
+
+## Returns the names of the fields in a table's rows. Those in a struct have dots.
+static func fields(all: Array[_Table], name: String) -> PackedStringArray:
+	var found := PackedStringArray()
+	for table in all:
+		if table.name != name:
+			continue
+		for leaf in table.leaves():
+			if leaf[1] and ".".join(leaf[1]) not in found:
+				found.append(".".join(leaf[1]))
+	return found
+
+
+## Returns a warning unless `name` is one of `known`. `what` is a noun such as "field".
+static func check(name: String, known: PackedStringArray, what: String) -> PackedStringArray:
+	if name in known:
+		return []
+	var choice := "The state has: %s." % ", ".join(known) if known else "The state has none."
+	return ['There is no %s "%s". %s' % [what, name, choice] if name else "Choose a %s. %s" % [what, choice]]

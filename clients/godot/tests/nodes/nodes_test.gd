@@ -1,0 +1,167 @@
+extends "../case.gd"
+## The spawner, the binder and the predictor in a tree, on a world in virtual time.
+
+const Frames := preload("../state/frames.gd")
+const Stage := preload("../state/stage.gd")
+
+var _stage := Stage.new(Frames.MATCH_ID)
+var _time := 1000
+var _controls: Variant
+
+
+func _ready() -> void:
+	_stage.hear(Frames.schema())
+
+
+func test_a_scene_exists_while_its_row_is_drawn_and_its_binder_moves_it_evenly() -> void:
+	var spawner := _spawner("cars", _car_scene())
+	var heard := []
+	spawner.spawned.connect(func(_node: Node, _row: Dictionary, seat: int) -> void: heard.append(seat))
+	spawner.despawned.connect(func(node: Node, _row: Dictionary, _seat: int) -> void: heard.append(node.position.x))
+	_add(spawner)
+	var places := []
+	for tick in 6:
+		await _tick({1: [0, 7, []], 2: [8 * tick, 9, []]}, func() -> void: places.append(spawner.node_of(2).position.x))
+	check_equal(places.slice(4), [0, 4, 8, 12, 16, 20, 24, 28])
+	var own := spawner.node_of(1)
+	check_equal([own.get_node("Hp").text, own.get_node("Binder").key, own.get_node("Binder").is_own], ["7", 1, true])
+	await _tick({1: [0, 7, []]})
+	check_equal(heard, [1, 2], "the past still has the car")
+	for tick in 3:
+		await _tick({1: [0, 7, []]})
+	check_equal([heard, spawner.node_of(2), get_child_count()], [[1, 2, 40], null, 2])
+	spawner.world = null
+	await get_tree().process_frame
+	check(not is_instance_valid(own), "without a world there are no scenes")
+
+
+func test_a_spawner_in_a_spawned_scene_makes_the_rows_of_that_scene() -> void:
+	var inner := _spawner("cars.flags", _pack(Marker2D.new(), [_binder("cars.flags", {"colour": "z_index"})]))
+	var outer := _spawner("cars", _pack(Node2D.new(), [inner]))
+	_add(outer)
+	await _tick({1: [0, 7, [3]], 2: [0, 9, [4, 5]]})
+	var colours := func(seat: int) -> Array:
+		return outer.node_of(seat).get_children().slice(1).map(func(flag: Node2D) -> int: return flag.z_index)
+	check_equal([colours.call(1), colours.call(2)], [[3], [4, 5]])
+
+
+func test_without_a_spawner_a_binder_has_the_root_or_the_own_row() -> void:
+	var label := Label.new()
+	var heard := []
+	add_child(label)
+	for binder: RookeryBinder in [_binder("", {"round": " text , .:tooltip_text"}), _binder("cars", {"hp": "z_index"})]:
+		binder.world = _stage
+		binder.field_changed.connect(func(field: String, value: int) -> void: heard.append([field, value]))
+		label.add_child(binder)
+	for tick in 4:
+		await _tick({2: [0, 9, []], 1: [tick, 7 if tick == 0 else 6, []]})
+	check_equal([label.text, label.tooltip_text, label.z_index], ["1", "1", 6])
+	check_equal(heard, [["round", 1], ["hp", 7], ["hp", 6]])
+
+
+func test_the_predictor_moves_the_own_scene_before_the_server_does() -> void:
+	var spawner := _spawner("cars", _car_scene())
+	var predictor := RookeryPredictor.new()
+	predictor.table = "cars"
+	_add(spawner)
+	_add(predictor)
+	_controls = {"dx": 2}
+	for tick in 4:
+		await _tick({1: [0, 7, []]})
+	check_equal([_stage.inputs.size(), predictor.prediction.predicted.x, spawner.node_of(1).position.x], [4, 8, 7])
+	predictor.free()
+	await _tick({1: [0, 7, []]})
+	check_equal([_stage.inputs.size(), spawner.node_of(1).position.x], [4, 0])
+
+
+func test_wrong_names_are_warned_of() -> void:
+	await _tick({})
+	var predictor := RookeryPredictor.new()
+	predictor.table = "cars.flags"
+	predictor.step_function = &"read_input"
+	for case: Array in [
+		[
+			_spawner("car", null),
+			["Choose the scene", 'no map or list of structs "car". The state has: cars, cars.flags']
+		],
+		[_spawner(" cars ", _car_scene()), []],
+		[
+			_binder("cars", {"hp": "nme", "y": "name"}),
+			['"nme", which is no property', 'no field "y". The state has: x, hp']
+		],
+		[_binder("", {"x": "name"}), ["set the table"]],
+		[_binder("cars", {"x": "Nobody:text"}), ["no property"]],
+		[predictor, ["needs the function read_input(row, input)", "The state has: cars."]],
+	]:
+		var node: RookeryFollower = case[0]
+		node.world = null
+		add_child(node)
+		var warnings := node._check_scene() + node._check_names(_stage._mirror.layout.tables)
+		check_equal(warnings.size(), case[1].size(), str(warnings))
+		for part: String in case[1]:
+			check("\n".join(warnings).contains(part), "%s lacks %s" % [warnings, part])
+
+
+func test_the_editor_finds_the_names_in_generated_classes() -> void:
+	var spawner := _spawner("cars", _car_scene())
+	check_equal(Array(spawner._get_configuration_warnings()), [])
+	spawner.table = "lorries"
+	check("".join(spawner._get_configuration_warnings()).contains("cars"), "the warning offers the tables")
+	spawner.free()
+
+
+func read_input(_car: Dictionary) -> Variant:
+	return _controls
+
+
+func step(car: Dictionary, input: Dictionary) -> void:
+	car.x += input.dx
+
+
+# A frame arrives, and two pictures are drawn.
+func _tick(cars: Dictionary, drawn := Callable()) -> void:
+	_stage.hear(Frames.view(_time, 0, 1, cars))
+	_time += 50
+	for picture in 2:
+		await get_tree().process_frame
+		await get_tree().process_frame
+		if drawn.is_valid():
+			drawn.call()
+		_stage.now += 25.0
+
+
+func _add(node: RookeryFollower) -> void:
+	node.world = _stage
+	add_child(node)
+
+
+func _spawner(table: String, scene: PackedScene) -> RookerySpawner:
+	var spawner := RookerySpawner.new()
+	spawner.table = table
+	spawner.scene = scene
+	return spawner
+
+
+func _binder(table: String, paths: Dictionary) -> RookeryBinder:
+	var binder := RookeryBinder.new()
+	binder.name = "Binder"
+	binder.table = table
+	for field: String in paths:
+		binder.set("fields/" + field, paths[field])
+	return binder
+
+
+func _car_scene() -> PackedScene:
+	var label := Label.new()
+	label.name = "Hp"
+	return _pack(Node2D.new(), [label, _binder("cars", {"x": "position:x", "hp": "Hp:text"})])
+
+
+func _pack(top: Node, children: Array[Node]) -> PackedScene:
+	for child in children:
+		top.add_child(child)
+		child.owner = top
+	var scene := PackedScene.new()
+	scene.pack(top)
+	top.free()
+	return scene
