@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::state_types::{identifier, pascal_case, spelled, unique, words};
+use crate::state_types::names::{identifier, pascal_case, spelled, unique, words};
 
 /// What no property can be called: keywords, types, and the members of `RookeryView`, `RefCounted` and `Object`.
 const RESERVED: &str = "\
