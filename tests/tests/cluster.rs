@@ -20,6 +20,7 @@ mod cluster {
     mod ending;
     mod failover;
     mod far;
+    mod godot;
     mod hostile;
     mod insight;
     mod intruders;

@@ -85,14 +85,14 @@ async fn trouble_is_counted_across_an_upgrade_and_outlasts_the_match_and_its_nod
 }
 
 /// A running `rookery dev`. Its nodes end with it.
-struct Dev {
+pub(super) struct Dev {
     _process: Child,
     lines: Lines<BufReader<ChildStdout>>,
     said: String,
 }
 
 impl Dev {
-    fn start(dir: &Path) -> Self {
+    pub(super) fn start(dir: &Path) -> Self {
         let mut command = Command::new(rookery_binary());
         command
             .args(["dev", "--port", "0", "--no-open"])
@@ -107,7 +107,7 @@ impl Dev {
     }
 
     /// Returns the next line with these words.
-    async fn says(&mut self, words: &str) -> String {
+    pub(super) async fn says(&mut self, words: &str) -> String {
         while let Ok(Ok(Some(line))) = tokio::time::timeout(Duration::from_secs(120), self.lines.next_line()).await {
             self.said += &format!("{line}\n");
             if line.contains(words) {
