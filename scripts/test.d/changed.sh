@@ -52,7 +52,7 @@ select_changed() {
             clients/typescript/*) steps+=(client lives) changed+=(rookery-tools) ;;
             clients/csharp/*) steps+=(csharp) ;;
             # The binary embeds these.
-            clients/godot/addons/* | typescript/templates/godot/*) steps+=(scripts godot packages) changed+=(rookery-cli) ;;
+            clients/godot/addons/* | typescript/templates/godot/*) steps+=(scripts types godot packages) changed+=(rookery-cli) ;;
             clients/godot/tests/generated/*) steps+=(godot) changed+=(rookery-tools) ;;
             clients/godot/* | tests/godot/* | scripts/checks/godot) steps+=(shell scripts godot) ;;
             clients/transcripts/*) steps+=(client csharp godot) changed+=(rookery-client) ;;

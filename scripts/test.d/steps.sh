@@ -70,6 +70,8 @@ step_types() (
         [ ! -f package-lock.json ] || npm ci --silent --no-audit --no-fund --prefer-offline || return
         "$tsc" || return
     done
+    echo godot
+    cd "$work" && "$bin/rookery" new my-godot --client godot > /dev/null && cd my-godot && "$tsc"
 )
 
 # Types, linter and tests of the TypeScript client, which also plays on real nodes.
