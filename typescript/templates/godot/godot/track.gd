@@ -3,6 +3,7 @@ extends Node2D
 ## Draws the field and the road, in the editor too.
 
 const SIZE := Vector2(900, 640)
+const CURVE_POINTS := 8
 const GRASS := Color("24503a")
 const ASPHALT := Color("363c44")
 const CHALK := Color("dfe5dc")
@@ -32,10 +33,14 @@ func _draw() -> void:
 
 
 func _draw_band(radius: float, colours: Array[Color]) -> void:
-	for index in Driving.POINTS:
-		draw_circle(Driving.point(index), radius, colours[0], true, -1.0, true)
-	for index in Driving.POINTS:
-		draw_line(Driving.point(index), Driving.point(index + 1), colours[index % colours.size()], 2.0 * radius)
+	var points := PackedVector2Array()
+	var paints := PackedColorArray()
+	for fine in CURVE_POINTS * Driving.POINTS + 2:
+		var index := floori(fine / float(CURVE_POINTS))
+		var near := range(-1, 3).map(func(by: int) -> Vector2: return Driving.point(index + by))
+		points.append(near[1].cubic_interpolate(near[2], near[0], near[3], fine / float(CURVE_POINTS) - index))
+		paints.append(colours[index % colours.size()])
+	draw_polyline_colors(points, paints, 2.0 * radius, true)
 
 
 func _draw_trees() -> void:
