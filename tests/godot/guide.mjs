@@ -18,7 +18,8 @@ const SCRIPTS = {
 /** Returns the file of a scene that the page shows as a tree. */
 function scene(tree, rootScript) {
   const [resources, nodes] = [[], []];
-  const load = (path) => `ExtResource("${resources.push(`[ext_resource type="${path.endsWith(".gd") ? "Script" : "PackedScene"}" path="res://${path}" id="${resources.length + 1}"]`)}")`;
+  const load = (path) =>
+    `ExtResource("${resources.push(`[ext_resource type="${path.endsWith(".gd") ? "Script" : "PackedScene"}" path="res://${path}" id="${resources.length + 1}"]`)}")`;
   for (const line of tree.split("\n")) {
     const [, branch, name, type] = /^(.─ )?(\w+) +(\w+)/.exec(line) ?? [];
     const script = name && (branch ? SCRIPTS[type] && `addons/rookery/${SCRIPTS[type]}.gd` : rootScript);

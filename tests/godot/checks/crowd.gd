@@ -39,7 +39,8 @@ func _initialize() -> void:
 		return
 	_world = result.game_match.world
 	result.game_match.data_received.connect(_answers.append)
-	var report := {"frames": 1, "join_ms": Time.get_ticks_msec() - began, "pages": "".join(_world.state.pages).sha256_text()}
+	var report := {"frames": 1, "join_ms": Time.get_ticks_msec() - began}
+	report["pages"] = "".join(_world.state.pages).sha256_text()
 	_add_nodes()
 	report.merge(await _measure(int(numbers[2])))
 	print("report ", JSON.stringify(report))

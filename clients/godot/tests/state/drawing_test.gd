@@ -23,7 +23,7 @@ func test_predicted_and_blended_rows_are_drawn_as_in_their_transcripts() -> void
 
 func _replay(transcript: Dictionary) -> void:
 	var stage := Stage.new(transcript["match"])
-	var me: RookeryPrediction
+	var me: RookeryPrediction = null
 	_sprites.clear()
 	for step: Dictionary in transcript.steps:
 		stage.now = step.at

@@ -78,11 +78,12 @@ func _get_property_list() -> Array[Dictionary]:
 	return properties
 
 
-func _hold(held: Dictionary, at: Variant, is_players: bool) -> void:
-	_is_held = true
-	row = held
-	key = at
-	is_own = is_players
+func _spawned_for(of: String, keys: Array, held: Dictionary, is_players: bool) -> void:
+	if table == of:
+		_is_held = true
+		row = held
+		key = keys[-1]
+		is_own = is_players
 
 
 func _fits(candidate: _Table) -> bool:

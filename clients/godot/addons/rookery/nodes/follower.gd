@@ -103,6 +103,11 @@ func _begin_if_ready() -> bool:
 	return true
 
 
+# A spawner has made the node's scene for a row. `_keys` are those of the rows above it, and its own.
+func _spawned_for(_of: String, _keys: Array, _row: Dictionary, _is_own: bool) -> void:
+	pass
+
+
 # Returns whether the node can work on a table.
 func _fits(_candidate: _Table) -> bool:
 	return true

@@ -41,6 +41,11 @@ func node_of(key: Variant) -> Node:
 	return node if is_instance_valid(node) else null
 
 
+func _spawned_for(of: String, keys: Array, _row: Dictionary, _is_own: bool) -> void:
+	if table.begins_with(of + "."):
+		_within = keys
+
+
 func _fits(candidate: _Table) -> bool:
 	return candidate.key != "none" and candidate.is_struct
 
@@ -81,10 +86,7 @@ func _spawn(row: Dictionary, key: Variant) -> void:
 	var node := (own_scene if is_own and own_scene else scene).instantiate()
 	for inner: RookeryFollower in node.find_children("*", "RookeryFollower", true, false):
 		inner.world = _world
-		if inner is RookeryBinder and inner.table == table:
-			inner._hold(row, key, is_own)
-		elif inner is RookerySpawner and inner.table.begins_with(table + "."):
-			inner._within = keys
+		inner._spawned_for(table, keys, row, is_own)
 	_spawned[keys] = [node, row]
 	(container if container else get_parent()).add_child(node)
 	spawned.emit(node, row, key)
