@@ -1,6 +1,6 @@
 // Runs the Godot client against real nodes: the tests in clients/godot/live, and whole instances of a game.
 //
-// Usage: GODOT=path/to/godot node tests/godot/client.mjs BINARY [FILTER]
+// Usage: GODOT=path/to/godot [FILTER=words] node tests/godot/client.mjs BINARY
 
 import assert from "node:assert/strict";
 import { execFile, execFileSync, spawn } from "node:child_process";
@@ -15,7 +15,7 @@ import { promisify } from "node:util";
 import { Cluster, eventually, Node } from "../games/cluster.mjs";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
-const [binary, filter] = [resolve(process.argv[2]), process.argv[3]];
+const [binary, filter] = [resolve(process.argv[2]), process.env.FILTER];
 const dir = mkdtempSync(join(tmpdir(), "rookery-godot-"));
 const COMPLAINT = /^(SCRIPT ERROR|ERROR|WARNING)|Leaked instance|still in use/;
 const RUN_MS = 120_000;

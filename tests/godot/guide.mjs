@@ -56,7 +56,7 @@ mkdirSync(game.project);
 // The page leaves the board's declaration to another guide.
 save("match.ts", `${blocks("ts")[0]}\nexport const leaderboards = { steps: { keep: "sum" } };\n`);
 save("godot/project.godot", 'config_version=5\n\n[application]\n\nrun/main_scene="res://main.tscn"\n');
-game.rookery("sdk");
+game.rookery("sdk", "--lang", "gdscript");
 save("godot/walker.tscn", scene(blocks("text")[0]));
 save("godot/main.tscn", scene(blocks("text")[1], "main.gd"));
 save("godot/main.gd", [...blocks("gdscript"), HANDS].join("\n"));

@@ -51,7 +51,12 @@ func test_a_guest_whom_the_server_has_forgotten_is_replaced() -> void:
 	var player := client.player_id
 	client.close()
 	var store := client._identity.store
-	store.write(store.read().merged({"access_token": "expired", "refresh_token": "unknown"}, true))
+	var spent := {"access_token": "expired", "refresh_token": "unknown"}
+	store.write(store.read().merged(spent, true))
+	succeeds(await client.sign_in_guest())
+	check_equal([client.player_id, reported], [player, []], "a guest outlasts a lost refresh token")
+	client.close()
+	store.write(store.read().merged(spent.merged({"guest": {}}), true))
 	succeeds(await client.sign_in_guest("Dan"))
 	check(client.player_id != player, "the player is another one")
 	check_equal([client.player_name, reported], ["Dan", ["account_replaced"]])
@@ -63,6 +68,55 @@ func test_a_token_of_the_game_is_asked_for_again() -> void:
 	var client := new_client()
 	succeeds(await client.sign_in_with_token(func() -> String: return tokens.pop_front()))
 	check_equal(client.player_id, owner_of_token.player_id)
+
+
+func test_the_same_function_may_give_the_token_of_another_player() -> void:
+	var owners: Array[RookeryClient] = [await guest(), await guest()]
+	var tokens := owners.map(func(one: RookeryClient) -> String: return one._identity.account.access_token)
+	var source := func() -> String: return tokens.pop_front()
+	var client := new_client()
+	var offline := record(client.went_offline)
+	for one in owners:
+		succeeds(await client.sign_in_with_token(source))
+		check_equal(client.player_id, one.player_id)
+	check_equal(offline, [])
+
+
+func test_closing_ends_the_wait_for_a_token() -> void:
+	var client := new_client()
+	var waiting := start(client.sign_in_with_token.bind(func() -> void: await renamed))
+	await eventually("the function is asked", func() -> bool: return client._identity._asking.size() == 1)
+	client.close()
+	succeeds(await client.sign_in_guest())
+	fails(waiting[0], "aborted")
+	renamed.emit()
+	await get_tree().process_frame
+
+
+func test_tokens_go_only_to_the_server_that_gave_them() -> void:
+	var client := await guest()
+	client.url = OS.get_environment("ROOKERY_TEST_DOWN")
+	succeeds(await client.sign_out())
+	client.url = urls[0]
+	succeeds(await client.sign_in_guest())
+	client.url = OS.get_environment("ROOKERY_TEST_DOWN")
+	fails(await client.sign_in_guest(), "network")
+	fails(await client.claim("Eve", "a long password"), "offline")
+
+
+func test_another_sign_in_gives_up_the_tickets() -> void:
+	var client := new_client()
+	succeeds(await client.sign_in_guest("", "the device of a player who queues"))
+	var queued := start(client.queue.bind("pairs"))
+	await eventually(
+		"it has a ticket",
+		func() -> bool: return client._tickets._entries.any(func(one: Variant) -> bool: return one.ticket != "")
+	)
+	succeeds(await client.register("Fay", "a long password"))
+	fails(queued[0], "aborted")
+	var again := new_client()
+	succeeds(await again.sign_in_guest("", "the device of a player who queues"))
+	check_equal(succeeds(await again.request("player.current")).value.tickets, [])
 
 
 func test_a_server_that_is_down_gives_a_clear_error() -> void:
@@ -82,7 +136,13 @@ func test_a_banned_player_goes_offline() -> void:
 	var client := await guest()
 	var game_match := (await client.create("tally")).game_match
 	var reasons := record(client.went_offline)
+	var ends := record(game_match.over, 2)
+	check_equal(
+		succeeds(await client.current_places()).value.seats.map(func(seat: Dictionary) -> String: return seat["match"]),
+		[game_match.id]
+	)
 	order("ban " + client.player_id)
 	await eventually("the session ends", func() -> bool: return reasons.size() == 1 and game_match.is_over)
 	check(fails(reasons[0], "forbidden").details.get("banned") == true, "the reason is the ban")
+	check(ends.size() == 1 and ends[0] != "left", "the player has not left: %s" % [ends])
 	fails(await client.sign_in_guest(), "forbidden")

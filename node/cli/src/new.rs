@@ -28,7 +28,7 @@ use anyhow::{Context, bail};
 use clap::ValueEnum;
 use clap::builder::ArgPredicate;
 use rookery_tools::console::say;
-use rookery_tools::godot::project_in;
+use rookery_tools::godot::{ADD_ON_DIR, project_in};
 use rookery_tools::script::{self, Script, types, write};
 
 use super::state_types::{self, StateTypes};
@@ -99,8 +99,8 @@ enum Client {
 }
 
 /// Replace the SDK's sources in a crate with those of this binary, or write the types beside a script. For a built module with synced state it also writes
-/// the types for clients, into .rookery/state.ts and .rookery/state.rs. A Godot project in the folder godot gets game_state.gd,
-/// and the add-on if it lacks that.
+/// the types for clients, into .rookery/state.ts and .rookery/state.rs. With --lang gdscript, a Godot project in the folder
+/// godot gets game_state.gd, and the add-on if it lacks that.
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Example:\n  rookery sdk chess\n  rookery sdk chess.wasm --out page/state.ts\n  rookery sdk --module chess --out bot/src/state.rs\n  rookery sdk chess --out Assets/State.cs --namespace Chess\n  rookery sdk lobby.ts --lang gdscript --class LobbyState"
@@ -134,7 +134,7 @@ pub(super) enum BadArgument {
     OnlyFor(&'static str, &'static str),
     #[error(
         "--client godot writes the template realtime in TypeScript: leave out {0}. For another game, put a Godot project into \
-         its folder godot and run `rookery sdk`"
+         its folder godot and run `rookery sdk --lang gdscript`"
     )]
     NotForGodot(&'static str),
 }
@@ -231,10 +231,10 @@ impl Sdk {
                 "{} has the types; tsconfig.json must extend the one there",
                 script.root.join(types::DIR).display()
             ));
-            godot::add_missing_add_on(&script.root)?;
             match module {
+                _ if !script.is_main() => {}
                 Ok(module) => state_types::renew_classes(&script.root, module.manifest())?,
-                Err(error) if project_in(&script.root).is_some() => {
+                Err(error) if project_in(&script.root).is_some_and(|project| project.join(ADD_ON_DIR).is_dir()) => {
                     return Err(
                         error.context("the classes for Godot were not written, because the script does not build")
                     );
@@ -265,7 +265,6 @@ impl Sdk {
             sdk.display(),
             env!("CARGO_PKG_VERSION")
         ));
-        godot::add_missing_add_on(&self.dir)?;
         self.state_types.write_if_built(&self.dir)?;
         Ok(ExitCode::SUCCESS)
     }

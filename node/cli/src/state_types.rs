@@ -86,7 +86,7 @@ impl StateTypes {
 
     /// The folder of the game at `given`, if GDScript goes to its default place there.
     pub(super) fn godot_game<'a>(&self, given: &'a Path) -> Option<&'a Path> {
-        (self.lang == Some(Language::Gdscript) && self.out.is_none() && !self.ops.json).then(|| folder_of(given))
+        (self.language() == Some(Language::Gdscript) && self.out.is_none() && !self.ops.json).then(|| folder_of(given))
     }
 
     /// Writes the types of a crate that is built and has synced state, and nothing for any other.
@@ -102,15 +102,24 @@ impl StateTypes {
         renew_classes(dir, &manifest)
     }
 
+    /// Only GDScript has a class, so `--class` alone chooses it.
+    fn language(&self) -> Option<Language> {
+        let by_class = (self.class.is_some() && self.out.is_none()).then_some(Language::Gdscript);
+        self.lang.or(by_class)
+    }
+
     fn files(&self, dir: &Path) -> Result<Vec<(PathBuf, Language)>, NoLanguage> {
         let file = |language: Language| {
             let file = match godot::project_in(dir).filter(|_| language == Language::Gdscript) {
-                Some(project) => project.join(self.class.clone().unwrap_or_default().file()),
+                Some(project) => match &self.class {
+                    Some(class) => project.join(class.file()),
+                    None => godot::classes_in(&project),
+                },
                 None => dir.join(types::DIR).join("state").with_extension(language.extension()),
             };
             (file, language)
         };
-        let files = match (&self.out, self.lang) {
+        let files = match (&self.out, self.language()) {
             (None, None) => vec![file(Language::Ts), file(Language::Rust)],
             (None, Some(language)) => vec![file(language)],
             (Some(out), Some(language)) => vec![(out.clone(), language)],
@@ -135,11 +144,11 @@ impl StateTypes {
     }
 
     fn write_files(&self, schemas: &Schemas, origin: &str, files: Vec<(PathBuf, Language)>) -> anyhow::Result<()> {
-        let naming = Naming {
-            namespace: self.namespace.clone(),
-            class: self.class.clone(),
-        };
         for (file, language) in files {
+            let naming = Naming {
+                namespace: self.namespace.clone(),
+                class: self.class.clone().or_else(|| godot::class_in(&file)),
+            };
             let source = source(schemas, language, &naming);
             match language {
                 Language::Gdscript => godot::write_classes(&file, &source)?,
@@ -225,7 +234,8 @@ mod tests {
             ("--out State.CS", r#"[("State.CS", Csharp)]"#),
             ("--lang godot", r#"[(".rookery/state.gd", Gdscript)]"#),
             ("--out a.gd --class Lobby", r#"[("a.gd", Gdscript)]"#),
-            ("--class Lobby", "for GDScript only"),
+            ("--class Lobby", r#"[(".rookery/state.gd", Gdscript)]"#),
+            ("--lang ts --class Lobby", "for GDScript only"),
             ("--lang gd --class lobby", "a class is named"),
             ("--lang gd --class RookeryView", "a class is named"),
             ("--out a.txt", "give --lang"),

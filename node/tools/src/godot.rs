@@ -11,6 +11,7 @@ use crate::script::write;
 use crate::state_types::{ClassName, HEAD, Language, Naming, Schemas, source};
 
 pub const DIR: &str = "godot";
+pub const ADD_ON_DIR: &str = "addons/rookery";
 
 /// Returns the folder of a game's Godot project, if it has one.
 pub fn project_in(root: &Path) -> Option<PathBuf> {
@@ -26,34 +27,57 @@ pub fn how_to_open(root: &Path) -> Option<String> {
     ))
 }
 
-/// Writes the classes of a module into the game's Godot project. Returns their file, or none without a project or synced state.
+/// Writes the classes of a module into the game's Godot project. Returns their file, or none without the add-on or synced state.
 pub fn keep_current(root: &Path, manifest: &Manifest) -> anyhow::Result<Option<PathBuf>> {
-    let Some(dir) = project_in(root) else { return Ok(None) };
+    // A project without the add-on may use the C# client.
+    let Some(dir) = project_in(root).filter(|dir| dir.join(ADD_ON_DIR).is_dir()) else {
+        return Ok(None);
+    };
     let Some(schemas) = Schemas::of(manifest)? else {
         return Ok(None);
     };
-    let file = dir.join(ClassName::default().file());
-    // The project's scripts use the name that `--class` has given the file.
-    let there = std::fs::read_to_string(&file).unwrap_or_default();
-    let class = there
-        .lines()
-        .find_map(|line| line.strip_prefix("class_name ")?.parse().ok());
+    let file = classes_in(&dir);
     let naming = Naming {
-        class,
+        class: class_in(&file),
         ..Naming::default()
     };
     write_classes(&file, &source(&schemas, Language::Gdscript, &naming))?;
     Ok(Some(file))
 }
 
+/// Returns the file of a project's classes: the only generated one in its folder, or else `game_state.gd`.
+pub fn classes_in(project: &Path) -> PathBuf {
+    let files = std::fs::read_dir(project).into_iter().flatten().flatten();
+    let scripts = files
+        .map(|entry| entry.path())
+        .filter(|file| file.extension().is_some_and(|end| end == "gd"));
+    let generated: Vec<PathBuf> = scripts.filter(|file| is_generated(&text_of(file))).collect();
+    <[PathBuf; 1]>::try_from(generated).map_or_else(|_| project.join(ClassName::default().file()), |[only]| only)
+}
+
+/// Returns the name that `--class` has given to a generated file. The project's scripts use it, so it is kept.
+pub fn class_in(file: &Path) -> Option<ClassName> {
+    let there = std::fs::read_to_string(file).ok()?;
+    there
+        .lines()
+        .find_map(|line| line.strip_prefix("class_name ")?.parse().ok())
+}
+
 /// Writes generated classes, unless the file is somebody's own script.
 pub fn write_classes(file: &Path, source: &str) -> anyhow::Result<()> {
-    let there = std::fs::read(file).unwrap_or_default();
-    let there = String::from_utf8_lossy(&there);
+    let there = text_of(file);
     ensure!(
-        there.trim().is_empty() || there.lines().take(3).any(|line| line.ends_with(HEAD)),
-        "{} was not written by `rookery sdk`, and stays as it is; rename it, or choose another file with `rookery sdk --out`",
+        there.trim().is_empty() || is_generated(&there),
+        "{} was not written by `rookery sdk`, and stays as it is; give the classes another name with `rookery sdk --class NAME`",
         file.display()
     );
     write(file, source)
+}
+
+fn text_of(file: &Path) -> String {
+    String::from_utf8_lossy(&std::fs::read(file).unwrap_or_default()).into_owned()
+}
+
+fn is_generated(script: &str) -> bool {
+    script.lines().take(3).any(|line| line.ends_with(HEAD))
 }

@@ -72,6 +72,11 @@ impl Script {
         })
     }
 
+    /// Whether its directory has no other script that is the game's match logic by its name.
+    pub fn is_main(&self) -> bool {
+        Self::at(&self.root).is_none_or(|main| main.file == self.file)
+    }
+
     /// For one build. Afterwards it knows which files that depended on.
     pub fn sources(&self) -> Project {
         sources(&self.root)

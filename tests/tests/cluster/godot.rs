@@ -21,7 +21,7 @@ async fn dev_keeps_the_classes_of_a_godot_project_current_and_replaces_no_other_
     let save = |name: &str, text: &str| std::fs::write(dir.path().join(name), text).unwrap();
     let read = |name: &str| std::fs::read_to_string(dir.path().join(name)).unwrap_or_default();
     let classes = "godot/game_state.gd";
-    std::fs::create_dir(dir.path().join("godot")).unwrap();
+    std::fs::create_dir_all(dir.path().join("godot/addons/rookery")).unwrap();
     save("godot/project.godot", "");
     save("match.ts", SCRIPT);
     let mut dev = Dev::start(dir.path());

@@ -46,10 +46,21 @@ const _Tickets := preload("driver/tickets.gd")
 
 const _LINKS := {"offline": Link.OFFLINE, "retrying": Link.CONNECTING, "online": Link.ONLINE}
 const _JOINS: Array[String] = ["match.join", "match.quick", "world.enter"]
+# The server ignores unknown fields, so a mistyped option would go unnoticed.
+const _OPTIONS := {
+	"quick": ["ctx", "label", "params", "resume"],
+	"join": ["ctx", "role", "password"],
+	"create": ["params", "name", "private", "code", "password", "ctx", "role"],
+	"enter": ["zone", "ctx"],
+	"queue": ["properties", "query", "party", "rtt", "ctx", "resume"],
+	"a list of matches": ["module", "label", "joinable", "limit"],
+	"a leaderboard": ["limit", "bucket", "period"],
+}
 # Nodes with a higher priority see each frame's messages.
 const _PRIORITY := -1000
 
-## The address of any node of the server, or of its load balancer. It is read at each sign-in.
+## The address of any node of the server, or of its load balancer. It is read at each sign-in, and
+## another one ends the session.
 ## [code]-- --rookery-url=URL[/code] on the command line overrides it.
 @export var url := "http://127.0.0.1:7700"
 ## The certificate to trust in place of the usual authorities, for a server with a private one.
@@ -97,6 +108,7 @@ func _init() -> void:
 	tree_exited.connect(_leave_tree)
 	_driver.link_changed.connect(_hear_link)
 	_driver.pushed.connect(_hear_push)
+	_identity.replacing.connect(_tickets.close)
 	_matches.current_changed.connect(_tell_current)
 
 
@@ -168,6 +180,8 @@ func rename(new_name: String) -> RookeryResult:
 ## Ends the session, revokes the account's tokens and forgets them. A guest without a device cannot sign in again.
 func sign_out() -> RookeryResult:
 	_tickets.close()
+	if _identity.account:
+		return await _call("sign_out", _identity.sign_out)
 	return await _sign_in("sign_out", _identity.sign_out)
 
 
@@ -181,12 +195,14 @@ func close() -> void:
 ## player's seat. [param options] may have [code]ctx[/code] for the match logic's [code]join[/code], [code]label[/code],
 ## [code]params[/code] and [code]resume[/code]. See [member RookeryResult.game_match].
 func quick(module: String, options := {}) -> RookeryResult:
+	_check_options("quick", options)
 	return await _join("quick", "match.quick", options.merged({"module": module, "resume": true}))
 
 
 ## Joins a match by its id, its name or its room code. [param options] may have [code]ctx[/code], [code]role[/code]
 ## and [code]password[/code]. See [member RookeryResult.game_match].
 func join(id_or_code: String, options := {}) -> RookeryResult:
+	_check_options("join", options)
 	return await _join("join", "match.join", options.merged({"match": id_or_code.strip_edges()}))
 
 
@@ -194,6 +210,7 @@ func join(id_or_code: String, options := {}) -> RookeryResult:
 ## [code]password[/code], [code]ctx[/code] and [code]role[/code]. With [code]"code": true[/code] the match is private,
 ## and others join it by its [member RookeryMatch.code]. See [member RookeryResult.game_match].
 func create(module: String, options := {}) -> RookeryResult:
+	_check_options("create", options)
 	return await _call(
 		"create", _create_and_join.bind(options.duplicate(true).merged({"module": module})), "game_match"
 	)
@@ -202,6 +219,7 @@ func create(module: String, options := {}) -> RookeryResult:
 ## Enters a world. [param options] may have [code]zone[/code] and [code]ctx[/code].
 ## See [member RookeryResult.game_match].
 func enter(world: String, options := {}) -> RookeryResult:
+	_check_options("enter", options)
 	return await _join("enter", "world.enter", options.merged({"world": world}))
 
 
@@ -209,8 +227,15 @@ func enter(world: String, options := {}) -> RookeryResult:
 ## [code]query[/code], [code]party[/code], [code]rtt[/code], [code]ctx[/code] and [code]resume[/code]. It fails with
 ## [code]queue.expired[/code] if nobody fits in time. See [member RookeryResult.game_match].
 func queue(queue_name: String, options := {}) -> RookeryResult:
+	_check_options("queue", options)
 	var fields := options.duplicate(true).merged({"queue": queue_name, "resume": true})
 	return await _call("queue", _tickets.wait.bind(fields), "game_match")
+
+
+## Finds the player's seats and tickets, as after a restart of the game. The result's value has the arrays
+## [code]seats[/code] and [code]tickets[/code]. Pass a seat's [code]match[/code] to [method join].
+func current_places() -> RookeryResult:
+	return await request("player.current")
 
 
 ## Ends the wait in a queue, or in all queues. [method queue] then fails with [code]aborted[/code], unless it is
@@ -222,11 +247,13 @@ func cancel_queue(queue_name := "") -> void:
 ## Lists the public matches. The result's value is an array as in [member RookeryMatchList.matches]. [param filter]
 ## may have [code]module[/code], [code]label[/code], [code]joinable[/code] and [code]limit[/code].
 func list_matches(filter := {}) -> RookeryResult:
+	_check_options("a list of matches", filter)
 	return await _call("list_matches", _driver.request.bind("match.list", filter), "matches")
 
 
 ## Returns a list of the public matches that is kept up to date. [param filter] is as in [method list_matches].
 func watch_matches(filter := {}) -> RookeryMatchList:
+	_check_options("a list of matches", filter)
 	var list := RookeryMatchList.new(_driver, filter)
 	_lists.append(list)
 	return list
@@ -292,6 +319,12 @@ func _call(what: String, work: Callable, field := "") -> RookeryResult:
 	return RookeryResult._of(what, await work.call(), field)
 
 
+func _check_options(what: String, options: Dictionary) -> void:
+	for option: Variant in options:
+		if str(option) not in _OPTIONS[what]:
+			push_error('Rookery: %s has no option "%s". It has: %s' % [what, option, ", ".join(_OPTIONS[what])])
+
+
 func _sign_in(what: String, work: Callable, field := "") -> RookeryResult:
 	return await _call(what, _with_settings.bind(work), field)
 
@@ -321,6 +354,7 @@ func _create_and_join(fields: Dictionary) -> Dictionary:
 
 
 func _read_board(type: String, module: String, board: String, options: Dictionary) -> RookeryResult:
+	_check_options("a leaderboard", options)
 	return await _call(type, _driver.request.bind(type, options.merged({"module": module, "board": board})), "entries")
 
 
@@ -359,7 +393,8 @@ func _hear_link(state: String, why: Dictionary) -> void:
 	if why:
 		_close_channels()
 	link_changed.emit(link)
-	if why:
+	# A sign-in as another player ends the session before, and brings the next.
+	if why and not (why.code == "offline" and _driver.sign_ins > 0):
 		went_offline.emit(RookeryResult._of("the session", _Refusal.as_error(why), "", [why.code]))
 
 

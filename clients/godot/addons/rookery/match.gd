@@ -68,6 +68,7 @@ var world: RookeryWorld
 
 var _driver: _Driver
 var _key: int
+var _is_binary := false
 ## The events whose signals are held back. `players` and `values` change with the signals, and the world at once.
 var _held: Array[Dictionary] = []
 var _is_held := true
@@ -133,6 +134,8 @@ func _begin_leave(then: Callable, input: Dictionary) -> void:
 func _refusal_of(data: Variant) -> Dictionary:
 	if is_over:
 		return _Refusal.error("match.closed", "the match is over")
+	if _is_binary and data is not PackedByteArray:
+		return _Refusal.error("bad_message", "the module is binary, and takes only a PackedByteArray")
 	var objection := _Json.objection(data)
 	return _Refusal.error("bad_message", objection) if objection else {}
 
@@ -176,6 +179,7 @@ func _hear(event: Dictionary, is_told := true) -> void:
 			world._seat(id, seat, tick_hz)
 		"moved":
 			_sit(event.joined)
+			code = ""
 			world._move(id, seat, tick_hz, is_synced)
 		"reset":
 			world._reset()
@@ -235,6 +239,7 @@ func _sit(joined: Dictionary) -> void:
 	module = joined.module
 	seat = joined.seat
 	tick_hz = joined.tick_hz
+	_is_binary = joined.get("codec") == "binary"
 	is_synced = joined.get("synced") == true
 
 

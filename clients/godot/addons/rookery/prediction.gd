@@ -15,6 +15,8 @@ const _AHEAD_MS := 1000.0
 const _AHEAD_MAX := 120.0
 # A game that was busy for longer makes up for only so much.
 const _BEHIND_MS := 250.0
+# So many of the first predictions are not wrong by chance.
+const _WRONG_TO_WARN := 30
 
 ## How often a frame has shown a predicted input.
 var predictions := 0
@@ -194,11 +196,14 @@ func _check(expected: Dictionary, before: Dictionary) -> void:
 	for id: String in expected:
 		var known: _Motion._Body = _known.get(id)
 		var guess: _Motion._Body = expected[id]
-		var is_wrong := not known and not before.has(id)
+		var field := "a spawned row" if not known and not before.has(id) else ""
 		for at in mini(known.values.size(), guess.values.size()) if known else 0:
-			is_wrong = is_wrong or (known.part.stepped[at] and not _Paths.is_equal(guess.values[at], known.values[at]))
-		if is_wrong:
+			if known.part.stepped[at] and not _Paths.is_equal(guess.values[at], known.values[at]):
+				field = '"%s"' % ".".join(known.part.paths[at])
+		if field:
 			mispredictions += 1
+			if mispredictions == _WRONG_TO_WARN and predictions < 2 * _WRONG_TO_WARN and OS.is_debug_build():
+				push_warning("Rookery: most predictions are wrong, now of %s. Is the step that of the match?" % field)
 			return
 
 

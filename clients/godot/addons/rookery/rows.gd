@@ -5,9 +5,9 @@ extends RefCounted
 ## It comes from [method RookeryWorld.rows] or [method RookeryWorld.shown_rows]. Connect to it at once: it then emits
 ## [signal added] for the rows that are there already.
 ## [codeblock]
-## var hand := game_match.world.rows("players.hand")
-## hand.added.connect(func(card, place): print("seat ", hand.parents[0], " drew ", card))
+## game_match.world.rows("racers").added.connect(func(racer, seat): print(racer.name, " has seat ", seat))
 ## [/codeblock]
+## It ends with [method stop], or when no variable holds it and no handler is left.
 
 ## A row has appeared. A struct is a [Dictionary] that stays current. [param key] is a list's index or a map's key.
 signal added(row: Variant, key: Variant)
@@ -22,6 +22,10 @@ var table: String
 var parents := []
 
 var _is_stopped := false
+# Only the rows below the row with these keys are told of.
+var _within := []
+# What the shown rows were in the drawing before.
+var _known: RefCounted
 
 
 func _init(name: String) -> void:
@@ -31,6 +35,21 @@ func _init(name: String) -> void:
 ## Ends the signals.
 func stop() -> void:
 	_is_stopped = true
+	for event: Signal in [added, changed, removed]:
+		for connection: Dictionary in event.get_connections():
+			event.disconnect(connection.callable)
+
+
+# Removes those that have ended from a list. Any reference beyond the list and the variable is the game's.
+static func _prune(all: Array) -> void:
+	for at in range(all.size() - 1, -1, -1):
+		var rows: RefCounted = all[at]
+		if rows._is_stopped or (rows.get_reference_count() <= 2 and not rows._has_handlers()):
+			all.remove_at(at)
+
+
+func _has_handlers() -> bool:
+	return added.get_connections() or changed.get_connections() or removed.get_connections()
 
 
 func _tell(event: StringName, keys: Array, row: Variant, key: Variant, before: Variant = null) -> void:

@@ -11,6 +11,7 @@ const _Paths := preload("state/paths.gd")
 ## Returns a sentence about the first step on which the two functions differ, or an empty text.[br]
 ## [param schema] is [code]GameState.SCHEMA[/code]. Each of [param steps] is a dictionary from the match logic's side:
 ## a row of [param table] [code]before[/code] the step, the [code]input[/code], and the row [code]after[/code] it.
+## The fields of a row and of its structs are compared, but not its lists, maps and sets.
 static func first_difference(schema: String, table: String, step: Callable, steps: Array) -> String:
 	var found := _Layout.new(schema).find(table)
 	if not found or not found.is_struct:

@@ -74,6 +74,8 @@ var _read_id := ""
 var _tick_ms := _TICK_MS
 var _n := 0
 var _is_closed := false
+# The mistakes of the game that have been reported.
+var _reported := {}
 
 
 func _init(receiver: _Receiver) -> void:
@@ -162,6 +164,13 @@ func _now() -> float:
 	return Time.get_ticks_usec() / 1000.0
 
 
+# Returns whether a mistake of the game is reported for the first time.
+func _is_news(mistake: String) -> bool:
+	var was_reported := _reported.has(mistake)
+	_reported[mistake] = true
+	return not was_reported
+
+
 func _listener_of(table: String) -> RookeryRows:
 	var known := _mirror.layout.collections() if is_ready else PackedStringArray()
 	if is_ready and table not in known:
@@ -177,7 +186,7 @@ func _read(match_id: String) -> void:
 	_listeners.announce()
 	var was_ready := is_ready
 	var is_another := was_ready and match_id != _read_id
-	var tell := _apply(_mirror.read(channel.copy, is_another))
+	var tell := _apply(_mirror.read(channel.copy, is_another, _tick_ms))
 	# Another match has another clock, and so has one that went back to a save.
 	if is_another or channel.copy.time < time:
 		if _past:
@@ -233,7 +242,7 @@ func _draw_once() -> void:
 	for prediction: RookeryPrediction in going:
 		prediction._draw(_screen, now)
 	_screen.end()
-	_shown_listeners.tell(_past.tree.root, _past.tree.root_slot.table)
+	_shown_listeners.tell(_past.tree)
 
 
 func _send(data: Variant, settled: Callable) -> Dictionary:
@@ -245,6 +254,8 @@ func _send(data: Variant, settled: Callable) -> Dictionary:
 		push_error("Rookery: the input was not sent: %s" % objection)
 		return {}
 	var input := _receiver.input(_match_id, _Json.copy(own), shown_time)
+	if input.has("is_misfit") and _is_news("misfit"):
+		push_warning("Rookery: the input %s does not fit the match's schema of inputs, and may be dropped." % [own])
 	# A prediction that advances after a drawing is drawn anew.
 	_drawn_in = -1
 	_submitted.emit(input, _settle.bind(settled))

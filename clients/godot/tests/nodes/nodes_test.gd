@@ -9,6 +9,19 @@ var _time := 1000
 var _controls: Variant
 
 
+class Hud:
+	extends Node
+
+	var hp := 0:
+		set(value):
+			label.text = str(value)
+
+	@onready var label := Label.new()
+
+	func _ready() -> void:
+		add_child(label)
+
+
 func _ready() -> void:
 	_stage.hear(Frames.schema())
 
@@ -72,6 +85,50 @@ func test_the_predictor_moves_the_own_scene_before_the_server_does() -> void:
 	predictor.free()
 	await _tick({1: [0, 7, []]})
 	check_equal([_stage.inputs.size(), spawner.node_of(1).position.x], [4, 0])
+
+
+func test_a_scene_that_is_loaded_in_a_running_match_gets_its_rows_after_it_is_ready() -> void:
+	await _tick({1: [0, 7, []], 2: [0, 9, []]})
+	var top := Hud.new()
+	var spawner := _spawner("cars", _car_scene())
+	for node: RookeryFollower in [spawner, _binder("cars", {"hp": "hp"})]:
+		node.world = _stage
+		top.add_child(node)
+	add_child(top)
+	await _tick({1: [0, 7, []], 2: [0, 9, []]})
+	check_equal([spawner.node_of(1).is_inside_tree(), top.label.text], [true, "7"])
+	_stage._seat(Frames.MATCH_ID, 2, 20.0)
+	await _tick({1: [0, 7, []], 2: [0, 9, []]})
+	check_equal([spawner.node_of(2).get_node("Binder").is_own, top.label.text], [true, "9"], "after a new seat")
+	top.remove_child(spawner)
+	for tick in 4:
+		await _tick({1: [0, 7, []], 3: [0, 9, []]})
+	top.add_child(spawner)
+	await _tick({1: [0, 7, []], 3: [0, 9, []]})
+	check(spawner.node_of(3) != null, "a row that came while the spawner was away has its scene")
+
+
+func test_nodes_begin_when_a_new_schema_brings_their_table() -> void:
+	_stage.hear(Frames.schema({"tables": [{"key": "none"}]}))
+	_stage.hear("c103000017".hex_decode())
+	var spawner := _spawner("cars", _car_scene())
+	_add(spawner)
+	await get_tree().process_frame
+	await get_tree().process_frame
+	check(_stage.is_ready and spawner._layout != null, "the spawner has seen the first schema")
+	_stage.hear(Frames.schema())
+	for tick in 30:
+		await _tick({1: [0, 7, []]})
+	check(spawner.node_of(1) != null, "the car has a scene")
+
+
+func test_a_cleared_binding_is_saved() -> void:
+	var binder := _binder("cars", {"x": ""})
+	var saved := _pack(Node.new(), [binder]).get_state()
+	var names := range(saved.get_node_property_count(1)).map(
+		func(at: int) -> String: return saved.get_node_property_name(1, at)
+	)
+	check("fields/x" in names, str(names))
 
 
 func test_wrong_names_are_warned_of() -> void:

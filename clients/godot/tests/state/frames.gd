@@ -15,8 +15,8 @@ const SCHEMA := {
 }
 
 
-static func schema() -> PackedByteArray:
-	return PackedByteArray([Writer.MARK, 4]) + (MATCH_ID + JSON.stringify(SCHEMA)).to_utf8_buffer()
+static func schema(tables := SCHEMA) -> PackedByteArray:
+	return PackedByteArray([Writer.MARK, 4]) + (MATCH_ID + JSON.stringify(tables)).to_utf8_buffer()
 
 
 ## `cars` has `[x, hp, colours of flags]` by seat.

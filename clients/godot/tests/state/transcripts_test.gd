@@ -54,6 +54,8 @@ func test_inputs_are_rounded_and_packed_as_in_their_transcripts() -> void:
 			check_equal(input.data, _parse_exactly(step.get("predicted", step.send)), where)
 			var frame: PackedByteArray = input.compact.call(input.n)
 			check_equal(plain(frame) if frame[1] & 4 else null, step.get("packed"), where)
+			check(not (input.has("is_misfit") and step.has("packed")), where)
+		check(stage._reported.has("misfit"), "an input that does not fit is reported")
 	check(checks > 100, "there are transcripts")
 	print("     %d transcripts" % all.size())
 

@@ -78,6 +78,40 @@ func test_late_listeners_hear_of_the_rows_that_are_there_and_of_fields() -> void
 	check_equal(heard, [1, 2, 3, ["round", 2, 1]])
 
 
+func test_listeners_end_with_their_last_handler_and_variable() -> void:
+	var node := Node.new()
+	var held := _stage.shown_rows("cars")
+	var listen := func(of: Callable) -> void: of.call("cars").added.connect(node.get_name.unbind(2))
+	listen.call(_stage.rows)
+	listen.call(_stage.shown_rows)
+	var count := func() -> Array:
+		_stage.hear(Frames.view(1050, 0, 1, {}))
+		_stage.draw()
+		return [_stage._listeners._all.size(), _stage._shown_listeners._all.size()]
+	await get_tree().process_frame
+	check_equal(count.call(), [1, 2])
+	node.free()
+	check_equal(count.call(), [0, 1])
+	held.stop()
+	check_equal(count.call(), [0, 0])
+
+
+func test_a_list_keeps_an_absent_value_at_its_end() -> void:
+	var list := {"parent": 0, "path": ["a"], "key": "index", "fields": [{"path": [], "type": "int", "optional": true}]}
+	_stage.hear(Frames.schema({"tables": [{"key": "none"}, list]}))
+	for items: Array in [[1, null, 3], [1, null]]:
+		var writer := Frames.Writer.new()
+		for number: int in [3, 2000, 0]:
+			writer.varint(number)
+		Frames._begin_table(writer, 1)
+		Frames._begin_table(writer, items.size())
+		for at in items.size():
+			for number: int in [at, int(items[at] != null), items[at] if items[at] else 0]:
+				writer.number(number)
+		_stage.hear(writer.bytes)
+		check_equal(_stage.state, {"a": items})
+
+
 func test_a_text_keeps_its_byte_order_mark_and_what_follows_a_nul() -> void:
 	var text := Reader.text_of("efbbbf6100c3a4".hex_decode())
 	check_equal(Array(text.to_utf32_buffer().to_int32_array()), [0xFEFF, 0x61, 0xFFFD, 0xE4])

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::Context;
 use rookery_tools::console::say;
-use rookery_tools::godot::{DIR, keep_current, project_in};
+use rookery_tools::godot::{ADD_ON_DIR, DIR, keep_current, project_in};
 use rookery_tools::script::{self, write};
 
 use super::project::NAME;
@@ -14,8 +14,6 @@ const OVERLAY: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/godot_templ
 
 /// By their paths in [`ADD_ON_DIR`].
 const ADD_ON: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/godot_add_on.rs"));
-
-const ADD_ON_DIR: &str = "addons/rookery";
 
 /// Adds the Godot project to a new game.
 pub(super) fn create(dir: &Path, name: &str) -> anyhow::Result<()> {
@@ -125,17 +123,36 @@ mod tests {
         );
         let state = read(game.join("shared/state.ts")).replace("wins:", "topSpeed: t.int(), wins:");
         write(&game.join("shared/state.ts"), state).unwrap();
-        std::fs::remove_dir_all(game.join("godot/addons")).unwrap();
         assert_eq!(sdk(&[]), ExitCode::SUCCESS);
         let renewed = read(classes.clone());
         assert!(renewed.contains("class_name Race\n") && renewed.contains("var top_speed: int:"));
+
+        let lobby = game.join("lobby.ts");
+        let script = "import { t } from 'rookery'; const State = t.struct({ open: t.int() });
+            export default class { static manifest = { name: 'lobby' }; static schema = State; state = State.create(); }";
+        write(&lobby, script).unwrap();
+        assert_eq!(run(&["sdk", lobby.to_str().unwrap()]), ExitCode::SUCCESS);
+        assert_eq!(read(classes.clone()), renewed, "another module keeps out of them");
+
+        std::fs::remove_dir_all(game.join("godot/addons")).unwrap();
+        assert_eq!(sdk(&[]), ExitCode::SUCCESS);
+        assert!(!view.exists(), "the project may use the C# client");
+        assert_eq!(sdk(&["--lang", "gd"]), ExitCode::SUCCESS);
         assert!(view.is_file());
+        assert_eq!(read(classes.clone()), renewed);
 
         write(&view, "edited").unwrap();
         write(&classes, "extends Node\n").unwrap();
         assert_eq!(sdk(&[]), ExitCode::FAILURE);
         assert_eq!(sdk(&["--lang", "gd"]), ExitCode::FAILURE);
-        assert_eq!(sdk(&["--lang", "godot", "--class", "LobbyState"]), ExitCode::SUCCESS);
+        assert_eq!(sdk(&["--class", "LobbyState"]), ExitCode::SUCCESS);
+        write(
+            &game.join("shared/state.ts"),
+            read(game.join("shared/state.ts")).replace("topSpeed", "fuel"),
+        )
+        .unwrap();
+        assert_eq!(sdk(&[]), ExitCode::SUCCESS);
+        assert!(read(game.join("godot/lobby_state.gd")).contains("var fuel: int:"));
         assert!(read(game.join("godot/lobby_state.gd")).contains("class_name LobbyState\n"));
         assert_eq!((read(classes), read(view)), ("extends Node\n".into(), "edited".into()));
     }

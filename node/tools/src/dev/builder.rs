@@ -235,11 +235,13 @@ impl Builder {
         Ok(())
     }
 
-    /// Keeps the classes of a Godot project current. Of the modules in one directory, they are those of the first.
+    /// Keeps the classes of a Godot project current. Of the modules in one directory, they are those of the first main one.
     fn write_classes(&self, index: usize, manifest: &Manifest) {
         let root = self.sources[index].root();
-        let is_beside = |other: &Source| other.root().canonicalize().ok() == root.canonicalize().ok();
-        if !self.sources[..index].iter().any(is_beside)
+        let is_main_here = |source: &Source| {
+            source.script().is_none_or(Script::is_main) && source.root().canonicalize().ok() == root.canonicalize().ok()
+        };
+        if self.sources.iter().position(is_main_here) == Some(index)
             && let Err(error) = godot::keep_current(&root, manifest)
         {
             self.board.lock().tell(format!("warning: {error:#}"), true);

@@ -28,7 +28,9 @@ func play() -> void:
 		# After a restart of the game, this leads back to the same race.
 		result = await client.quick(MODULE)
 	if not result.ok:
-		play_later(result.message)
+		# A call is aborted when the game quits.
+		if result.code != "aborted":
+			play_later(result.message)
 		return
 	race = result.game_match
 	state = GameState.new(race.world.state)

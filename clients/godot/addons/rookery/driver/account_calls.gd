@@ -9,6 +9,7 @@ const _Waits := preload("waits.gd")
 const _ANSWER_MS := 8000
 # A password waits its turn in the node's queue.
 const _PASSWORD_MS := 30_000
+const _EXPORT_MS := 120_000
 const _PATIENCE_MS := 60_000.0
 # Players who were refused together do not come back together.
 const _JITTER_MS := 1000.0
@@ -41,6 +42,9 @@ static func silence(place: String, problem: String) -> Dictionary:
 
 ## Returns the answer, with the `type` "answer", or the message `error`. `token` is an access token.
 func post(path: String, body: Dictionary, token := "") -> Dictionary:
+	if _Json.objection(body):
+		await _waits.frame()
+		return _Refusal.error("bad_message", _Json.objection(body))
 	var last_at := Time.get_ticks_msec() + _PATIENCE_MS
 	var answer := await _post_anywhere(path, body, token)
 	while answer.type == "error" and _Refusal.is_temporary(answer):
@@ -71,11 +75,12 @@ func _post_at(place: String, path: String, body: Dictionary, token: String) -> D
 	var is_secure: bool = url.scheme == "https"
 	var port: int = int(url.port.substr(1)) if url.port else (443 if is_secure else 80)
 	var http := HTTPClient.new()
+	http.read_chunk_size = 1 << 20
 	http.connect_to_host(url.host.lstrip("[").rstrip("]"), port, _tls if is_secure else null)
 	var headers := PackedStringArray(["Content-Type: application/json"])
 	if token:
 		headers.append("Authorization: Bearer " + token)
-	var left_ms := _PASSWORD_MS if body.has("password") else _ANSWER_MS
+	var left_ms := _PASSWORD_MS if body.has("password") else _EXPORT_MS if path.ends_with("/export") else _ANSWER_MS
 	var is_sent := false
 	var bytes := PackedByteArray()
 	while left_ms > 0:

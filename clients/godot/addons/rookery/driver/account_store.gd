@@ -31,13 +31,14 @@ func read() -> Dictionary:
 
 ## Keeps an account, or forgets the kept one if `account` is empty.
 func write(account: Dictionary) -> void:
-	_held = account
-	if not _path:
+	_held = {}
+	if _path and account and _save(account):
 		return
-	if account and _save(account):
-		_held = {}
-	elif FileAccess.file_exists(_path):
-		# Older tokens must not stay behind: the server takes their reuse for theft.
+	var kept := read()
+	_held = account
+	# Older tokens must not stay behind, since the server takes their reuse for theft. A guest's device outlasts that.
+	var is_of_use: bool = kept.get("refresh_token") == account.get("refresh_token") or kept.has("guest")
+	if kept and not (account and kept.player == account.player and is_of_use):
 		DirAccess.remove_absolute(_path)
 
 
@@ -56,7 +57,12 @@ func _save(account: Dictionary) -> bool:
 			FileAccess.set_unix_permissions(draft, FileAccess.UNIX_READ_OWNER | FileAccess.UNIX_WRITE_OWNER)
 		file.store_string(_Json.write(account))
 		file.close()
-		if DirAccess.rename_absolute(draft, _path) == OK:
+		# On a full disk the draft is short, and Godot 4.3 does not say so.
+		if (
+			FileAccess.get_file_as_string(draft) == _Json.write(account)
+			and DirAccess.rename_absolute(draft, _path) == OK
+		):
 			return true
+		DirAccess.remove_absolute(draft)
 	push_warning("Rookery: %s cannot be written, so the sign-in is not remembered" % _path)
 	return false

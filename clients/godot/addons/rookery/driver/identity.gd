@@ -4,6 +4,9 @@ extends RefCounted
 ## Sign-ins take turns, so the last one wins. Each returns when the session is open, with the message `error` if it
 ## cannot be opened.
 
+## The session is about to end for that of another sign-in.
+signal replacing
+
 const _AccountCalls := preload("account_calls.gd")
 const _AccountStore := preload("account_store.gd")
 const _Driver := preload("driver.gd")
@@ -13,7 +16,8 @@ const _Waits := preload("waits.gd")
 # A sign-in tries each known node, and then so many more sockets, before it says that the server is not there.
 const _SPARE_ATTEMPTS := 2
 
-## `player`, `name`, `access_token`, `refresh_token`, and in `guest` how a guest was made.
+## `player`, `name`, `access_token`, `refresh_token`, and in `guest` how a guest was made: with `name`, and with the
+## game's `device` or one that was `drawn`.
 var account := {}
 var calls: _AccountCalls
 var store: _AccountStore
@@ -28,6 +32,8 @@ var _is_renewing := false
 ## Whether a new guest may take the place of one whose account is gone: only until the session is open.
 var _may_replace := false
 var _guest_name := ""
+## What waits for `_token_source`.
+var _asking: Array[Callable] = []
 
 
 func _init(driver: _Driver) -> void:
@@ -60,11 +66,12 @@ func post(path: String, body: Dictionary) -> Dictionary:
 		pass
 	if account.is_empty():
 		return _Refusal.error("offline", "sign in first")
+	var own_calls := calls
 	var answer := await calls.post(path, body, account.access_token)
 	# With `provider` it is the provider's token that was refused.
 	if answer.get("code") != "unauthenticated" or answer.details.has("provider"):
 		return answer
-	answer = await _renew()
+	answer = await _renew() if calls == own_calls else _Waits.aborted("the client has gone to another server")
 	return answer if answer.type == "error" else await calls.post(path, body, account.access_token)
 
 
@@ -87,6 +94,9 @@ func rename(name: String) -> Dictionary:
 ## Ends the session, and the sign-ins that are under way.
 func close() -> void:
 	_closes += 1
+	for then in _asking:
+		_give_up.call_deferred(then)
+	_asking.clear()
 	_driver.feed({"type": "stop"})
 
 
@@ -124,6 +134,9 @@ func _in_turn(find: Callable) -> Dictionary:
 func _open(found: Dictionary) -> Dictionary:
 	var source: Callable = found.get("source", Callable())
 	var is_same_player: bool = account.get("player") == found.account.player and source == _token_source
+	# The same function may give another player's token.
+	if source.is_valid() and account.get("access_token") != found.account.access_token:
+		is_same_player = false
 	if found.get("is_new"):
 		store.write(found.account)
 	# The player who plays already keeps their session and their seats.
@@ -134,10 +147,13 @@ func _open(found: Dictionary) -> Dictionary:
 		_driver.feed({"type": "token", "token": account.access_token})
 		return found
 	_may_replace = true
+	if _driver.link != "offline":
+		replacing.emit()
 	_driver.begin(calls.places, account.access_token)
 	while _driver.link == "retrying" and await _driver.waits.frame():
 		if _driver.link == "retrying" and _driver.attempts > calls.places.all().size() + _SPARE_ATTEMPTS:
-			var silence := _AccountCalls.silence(calls.places.current, "is the server running?")
+			var trust := ", and is its certificate trusted" if calls.places.current.begins_with("https") else ""
+			var silence := _AccountCalls.silence(calls.places.current, "is the server running%s?" % trust)
 			_driver.feed({"type": "signed_out", "refusal": silence})
 	_may_replace = false
 	if _driver.link == "online":
@@ -158,8 +174,14 @@ func _find_guest(who: Dictionary) -> Dictionary:
 	return found
 
 
-func _make_guest(who: Dictionary) -> Dictionary:
-	var answer := await calls.post("guest", who)
+## A device gets the guest back when the answer to a refresh is lost, as when the game quits just then.
+func _make_guest(given: Dictionary) -> Dictionary:
+	var who := given.duplicate()
+	if not who.has("device"):
+		who.merge({"drawn": Crypto.new().generate_random_bytes(24).hex_encode()})
+	var body := who.merged({"device": who.get("drawn")})
+	body.erase("drawn")
+	var answer := await calls.post("guest", body)
 	if answer.type == "error":
 		return answer
 	return {"type": "answer", "is_new": true, "account": _account_of(answer, {"name": who.get("name"), "guest": who})}
@@ -185,8 +207,10 @@ func _find_by_token(source: Callable) -> Dictionary:
 
 
 func _ask_source(then: Callable, source: Callable) -> void:
+	_asking.append(then)
 	var token: Variant = await source.call() if source.is_valid() else null
 	await _driver.waits.frame()
+	_asking.erase(then)
 	if not then.is_valid():
 		return
 	if token is String and token:
@@ -195,13 +219,18 @@ func _ask_source(then: Callable, source: Callable) -> void:
 		then.call(_Refusal.error("network", "the game's function has returned no access token"))
 
 
+func _give_up(then: Callable) -> void:
+	if then.is_valid():
+		then.call(_Waits.aborted("the sign-in was given up"))
+
+
 func _renew_session() -> void:
 	var session := _driver.session
 	var old := account
 	var answer := await _renew()
 	# A device gets its guest back, so no other player takes over the session.
 	var may_replace: bool = old.get("guest") is Dictionary and (_may_replace or old.guest.has("device"))
-	if answer.get("code") == "unauthenticated" and may_replace and session == _driver.session:
+	if answer.get("code") == "unauthenticated" and may_replace and is_same(old, account):
 		answer = await _make_guest(old.guest.merged({"name": _guest_name} if _guest_name else {}, true))
 		if answer.type != "error" and is_same(old, account):
 			account = answer.account
@@ -217,7 +246,7 @@ func _renew_session() -> void:
 		_driver.feed({"type": "signed_out", "refusal": answer})
 
 
-## Gets a fresh access token. An account that the server does not know any more is forgotten.
+## Gets a fresh access token. An account that the server does not know any more is forgotten, unless it is a guest.
 func _renew() -> Dictionary:
 	while _is_renewing:
 		if not await _driver.waits.frame():
@@ -240,8 +269,11 @@ func _renew() -> Dictionary:
 		if account.get("player") != player:
 			return _Waits.aborted("another player has signed in")
 		account = renewed
-	elif answer.code == "unauthenticated":
-		own_store.swap(old, {})
+	elif answer.code == "unauthenticated" and player:
+		answer["message"] = "the server does not know this sign-in any more, as after a restart of `rookery dev`"
+		# A guest's device may still lead to the account.
+		if not old.has("guest"):
+			own_store.swap(old, {})
 	return answer
 
 

@@ -73,6 +73,9 @@ func abandon(is_told: bool) -> void:
 
 func _hear(key: int, event: Dictionary) -> void:
 	var game_match: RookeryMatch = _seated.get(key)
+	# A session that was not closed by the game has lost its seats.
+	if event.get("why") == "left" and _driver.link == "offline" and _driver.why_offline.get("code") != "offline":
+		event["why"] = "lost"
 	if game_match:
 		game_match._hear(event)
 

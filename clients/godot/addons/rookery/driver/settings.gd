@@ -40,6 +40,9 @@ func apply(client: Node, driver: _Driver, identity: _Identity) -> Dictionary:
 		if not FileAccess.file_exists(path) or certificate.load(path) != OK:
 			return _Refusal.error("bad_certificate", '"%s" is not a file with a certificate in PEM' % path)
 	_applied = settings
+	# The account and the session belong to the server before, and its tokens must reach no other.
+	client.close()
+	identity.account = {}
 	driver.tls = TLSOptions.client(certificate)
 	identity.calls = _AccountCalls.new(driver.waits, _Places.new(place, client.learns_nodes), driver.tls)
 	identity.store = _store(place, profile, client.remembers_sign_in)
@@ -48,8 +51,9 @@ func apply(client: Node, driver: _Driver, identity: _Identity) -> Dictionary:
 
 ## Frees the instance's slot for another client.
 func release() -> void:
-	_slot = null
-	_applied = []
+	if _slot:
+		_slot = null
+		_applied = []
 
 
 func _store(place: String, profile: String, is_on_disk: bool) -> _AccountStore:

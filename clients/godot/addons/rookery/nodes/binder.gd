@@ -22,7 +22,8 @@ var key: Variant
 ## Whether the row is the player's own.
 var is_own := false
 
-# The paths of properties by the names of fields, as they were typed.
+# The paths of properties by the names of fields, as they were typed. An empty one is kept, since it may override
+# that of an inherited scene.
 var _paths := {}
 var _bindings: Array[_Binding] = []
 # The fields of `field_changed`.
@@ -48,8 +49,6 @@ func _init() -> void:
 ## Binds a field to a property as the inspector does. An empty [param path] unbinds it.
 func bind(field: String, path: String) -> void:
 	_paths[field] = path.strip_edges()
-	if not _paths[field]:
-		_paths.erase(field)
 	update_configuration_warnings()
 	_use(_world)
 
@@ -67,7 +66,7 @@ func _get(property: StringName) -> Variant:
 func _get_property_list() -> Array[Dictionary]:
 	var fields := _Schemas.fields(_Schemas.tables(), table) if Engine.is_editor_hint() else PackedStringArray()
 	for field: String in _paths:
-		if field not in fields:
+		if field not in fields and (_paths[field] or not Engine.is_editor_hint()):
 			fields.append(field)
 	var properties: Array[Dictionary] = []
 	for field in fields:
@@ -93,7 +92,7 @@ func _fits(candidate: _Table) -> bool:
 func _check_scene() -> PackedStringArray:
 	var faults := PackedStringArray()
 	for field: String in _paths:
-		for path: String in _paths[field].split(","):
+		for path: String in _paths[field].split(",", false):
 			if get_parent() and not _resolve(field, path):
 				var advice := "Write it as `position:x` or `Child:text`, from the binder's parent."
 				faults.append('The field "%s" is bound to "%s", which is no property. %s' % [field, path, advice])
@@ -108,15 +107,16 @@ func _check_names(tables: Array[_Table]) -> PackedStringArray:
 		return faults
 	var fields := _Schemas.fields(tables, table)
 	for field: String in _paths:
-		if field not in fields:
+		if _paths[field] and field not in fields:
 			var hint := "" if table else " For the rows of a map or list, set the table."
 			faults.append(_Schemas.check(field, fields, "field")[0] + hint)
 	return faults
 
 
 func _begin(_is_valid: bool) -> void:
+	_bindings.clear()
 	for field: String in _paths:
-		for path: String in _paths[field].split(","):
+		for path: String in _paths[field].split(",", false):
 			_bindings.append(_resolve(field, path))
 	_bindings = _bindings.filter(is_instance_valid)
 	var found := _world._mirror.layout.find(table)
@@ -126,29 +126,32 @@ func _begin(_is_valid: bool) -> void:
 	if table and not _is_held and (found.parent > 0 or found.key not in ["seat", "int"]):
 		push_error('Rookery: %s has no row: "%s" is not by seat, and no spawner made the scene.' % [get_path(), table])
 	for leaf in found.leaves():
-		if not leaf[0].is_smooth:
+		var field := ".".join(leaf[1])
+		if not leaf[0].is_smooth and not _told.any(func(told: _Binding) -> bool: return told.field == field):
 			var binding := _Binding.new()
-			binding.field = ".".join(leaf[1])
+			binding.field = field
 			binding.path = leaf[1]
 			_told.append(binding)
-	_write()
 
 
 func _work() -> void:
-	_world._draw_once()
+	if not _is_held:
+		_find_row()
+	elif _world._drawn_in != Engine.get_process_frames():
+		_world._draw_once()
 	_write()
 	if field_changed.get_connections():
 		_tell()
 
 
 func _end() -> void:
-	_bindings.clear()
-	_told.clear()
+	_bindings = []
+	_told = []
+	if not _is_held:
+		row = {}
 
 
 func _write() -> void:
-	if not _is_held:
-		_find_row()
 	for binding in _bindings:
 		var value: Variant = row.get(binding.field) if binding.path.size() == 1 else _Paths.read(row, binding.path)
 		if value == null or is_same(value, binding.last) or not is_instance_valid(binding.node):
@@ -158,7 +161,7 @@ func _write() -> void:
 
 
 func _tell() -> void:
-	for binding: _Binding in _told.duplicate():
+	for binding: _Binding in _told:
 		var value: Variant = _Paths.read(row, binding.path)
 		if row and not _Paths.is_equal(value, binding.last):
 			binding.last = value
@@ -167,6 +170,9 @@ func _tell() -> void:
 
 func _find_row() -> void:
 	var found: Variant = _world.shown
+	# A handler of the drawing may have ended the match.
+	if not _layout:
+		return
 	if table:
 		key = _world.seat
 		is_own = true
@@ -179,10 +185,10 @@ func _find_row() -> void:
 func _resolve(field: String, path: String) -> _Binding:
 	var parts := path.replace(" :", ":").replace(": ", ":").strip_edges().split(":", false)
 	var node := get_parent()
-	if parts and parts[0] not in node:
+	if parts and not _has_property(node, parts[0]):
 		node = node.get_node_or_null(parts[0])
 		parts = parts.slice(1)
-	if not node or parts.is_empty() or parts[0] not in node:
+	if not node or parts.is_empty() or not _has_property(node, parts[0]):
 		return null
 	var binding := _Binding.new()
 	binding.field = field
@@ -190,4 +196,13 @@ func _resolve(field: String, path: String) -> _Binding:
 	binding.node = node
 	binding.property = NodePath(":".join(parts))
 	binding.type = typeof(node.get_indexed(binding.property))
-	return binding if binding.type != TYPE_NIL or parts.size() == 1 else null
+	return binding if binding.type != TYPE_NIL or parts.size() == 1 or parts[0] not in node else null
+
+
+# In the editor, a node has only the exported variables of a script that is no tool.
+static func _has_property(node: Node, property: String) -> bool:
+	if property in node:
+		return true
+	var script: Script = node.get_script() if Engine.is_editor_hint() else null
+	var is_it := func(listed: Dictionary) -> bool: return listed.name == property
+	return script != null and script.get_script_property_list().any(is_it)

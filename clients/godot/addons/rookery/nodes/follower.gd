@@ -31,7 +31,8 @@ var world: RookeryWorld:
 
 var _world: RookeryWorld
 var _is_chosen := false
-var _is_working := false
+# The schema with which the node works, or null.
+var _layout: RefCounted
 var _followed: RookeryMatch
 
 
@@ -43,11 +44,10 @@ func _notification(what: int) -> void:
 	elif what == NOTIFICATION_READY:
 		set_process(true)
 		_find_client()
-		_begin_if_ready()
 	elif what == NOTIFICATION_PROCESS:
-		if _is_working or _begin_if_ready():
-			_work()
-	elif what == NOTIFICATION_PREDELETE and _is_working:
+		_follow_frame()
+	elif (what == NOTIFICATION_PREDELETE or what == NOTIFICATION_UNPARENTED) and _layout:
+		_layout = null
 		_end()
 
 
@@ -85,22 +85,26 @@ func _follow() -> void:
 
 
 func _use(other: RookeryWorld) -> void:
-	if _is_working:
-		_is_working = false
-		_end()
 	_world = other
+	if _layout:
+		_layout = null
+		_end()
 
 
-# The server's own schema is checked once, so a wrong name is reported in a build too.
-func _begin_if_ready() -> bool:
-	if _is_working or not _world or not _world.is_ready:
-		return _is_working
-	var faults := _check_scene() + _check_names(_world._mirror.layout.tables)
-	for fault in faults:
-		push_error("Rookery: %s: %s" % [get_path(), fault])
-	_is_working = true
-	_begin(faults.is_empty())
-	return true
+# A node does not begin when it is ready, since its parent is not: that takes no children then, and lacks its variables.
+func _follow_frame() -> void:
+	if not _world or not _world.is_ready:
+		return
+	if _layout != _world._mirror.layout:
+		_layout = _world._mirror.layout
+		# The server's own schema is checked, so a wrong name is reported in a build too.
+		var faults := _check_scene() + _check_names(_world._mirror.layout.tables)
+		for fault in faults:
+			# Each spawned scene has the same faults.
+			if _world._is_news(fault):
+				push_error("Rookery: %s: %s" % [get_path(), fault])
+		_begin(faults.is_empty())
+	_work()
 
 
 # A spawner has made the node's scene for a row. `_keys` are those of the rows above it, and its own.
@@ -123,6 +127,7 @@ func _check_names(_tables: Array[_Table]) -> PackedStringArray:
 	return []
 
 
+# Called for the first schema, and again without `_end` for each that follows.
 func _begin(_is_valid: bool) -> void:
 	pass
 

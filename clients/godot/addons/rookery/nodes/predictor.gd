@@ -67,7 +67,7 @@ func _check_names(tables: Array[_Table]) -> PackedStringArray:
 
 
 func _begin(is_valid: bool) -> void:
-	if is_valid:
+	if is_valid and not prediction:
 		var node := controller if controller else get_parent()
 		_read_input = Callable(node, input_function)
 		prediction = _world.predict(table, Callable(node, step_function), inputs_per_second)

@@ -5,7 +5,7 @@ extends RefCounted
 const _Layout := preload("../state/layout.gd")
 const _Table := preload("../state/table.gd")
 
-const MISSING := "The names cannot be checked without the state's classes. Run `rookery sdk` in the game's folder."
+const MISSING := "The names cannot be checked without the state's classes. Run `rookery sdk --lang gdscript`."
 
 
 ## Returns the tables of all schemas in the project.

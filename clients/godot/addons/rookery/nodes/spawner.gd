@@ -24,6 +24,7 @@ signal despawned(node: Node, row: Dictionary, key: Variant)
 @export var frees_scenes := true
 
 var _rows: RookeryRows
+var _seat := 0
 # Each scene and its row, by the keys of the rows above and its own.
 var _spawned := {}
 # In a spawned scene: the keys of that scene's row.
@@ -59,14 +60,21 @@ func _check_names(tables: Array[_Table]) -> PackedStringArray:
 
 
 func _begin(is_valid: bool) -> void:
-	if is_valid:
+	if is_valid and not _rows:
+		_seat = _world.seat
 		_rows = _world.shown_rows(table)
+		_rows._within = _within
 		_rows.added.connect(_spawn)
 		_rows.removed.connect(_on_removed)
 
 
 func _work() -> void:
-	_world._draw_once()
+	# Other rows are the player's own now.
+	if _rows and _seat != _world.seat:
+		_use(_world)
+		_follow_frame()
+	else:
+		_world._draw_once()
 
 
 func _end() -> void:
@@ -79,16 +87,18 @@ func _end() -> void:
 
 func _spawn(row: Dictionary, key: Variant) -> void:
 	var keys := _rows.parents + [key]
-	if keys.slice(0, _within.size()) != _within:
-		return
 	var top := _world._mirror.layout.find(table)
 	var is_own: bool = top != null and top.key == "seat" and key == _world.seat
 	var node := (own_scene if is_own and own_scene else scene).instantiate()
-	for inner: RookeryFollower in node.find_children("*", "RookeryFollower", true, false):
+	var inners := node.find_children("*", "RookeryFollower", true, false)
+	for inner: RookeryFollower in inners:
 		inner.world = _world
 		inner._spawned_for(table, keys, row, is_own)
 	_spawned[keys] = [node, row]
 	(container if container else get_parent()).add_child(node)
+	for inner: Variant in inners:
+		if is_instance_valid(inner) and inner.is_inside_tree():
+			inner._follow_frame()
 	spawned.emit(node, row, key)
 
 

@@ -2,6 +2,7 @@ extends RefCounted
 ## What one frame has done to the entities.
 
 const _Entity := preload("entity.gd")
+const _Field := preload("field.gd")
 const _Table := preload("table.gd")
 
 ## The match time of the frame.
@@ -25,21 +26,23 @@ class _Step:
 		kind = what
 		entity = of
 		table = of.table
-		values = of.values
+		values = of.values.duplicate()
 
 
-## Rows of one table, with the values after the frame and the time of the change before.
+## New values of some fields, in some rows of one table. They are kept by field, since a loop over rows is then short.
 class _Updates:
 	var table: _Table
-	## Whether only smooth fields differ.
-	var are_moves: bool
-	var entities: Array[_Entity] = []
+	var entities := []
+	var fields: Array[_Field] = []
+	## For each field, an array with each entity's value.
 	var values: Array[Array] = []
-	var since := PackedInt64Array()
+	## For smooth fields: the values before, and the match time at which the rows begin to move away from those.
+	var befores: Array[Array] = []
+	var begin := INF
 
-	func _init(of: _Table, only_moves: bool) -> void:
+	func _init(of: _Table, changed: Array[_Field]) -> void:
 		table = of
-		are_moves = only_moves
+		fields = changed
 
 
 func is_empty() -> bool:

@@ -12,7 +12,13 @@ const STEP := 0
 const CATCH_UP := 2
 const VIEW := 3
 const ROWS_MAX := 65536
+const CODE_BITS := 13
+## A negative number cannot be shifted.
+const CODE_BIAS := 256
 const NO_ROW := "it names a row that is not there"
+
+## The numbers of up to `CODE_BITS` bits, by those bits: the biased value times 16, plus the length. Longer ones have 0.
+static var _codes := PackedInt32Array()
 
 var layout: _Layout
 var tables: Array[_Rows] = []
@@ -24,11 +30,10 @@ var n := 0
 var frames := 0
 ## Whether the last frame was a view, which does not say what was removed.
 var was_view := false
+## Whether the last frame was a catch-up, whose changed rows come whole.
+var was_catch_up := false
 
 var _size := 0
-## By the first six bits of a number: the length of its head, and its width.
-var _heads := PackedInt32Array()
-var _widths := PackedInt32Array()
 
 
 class _Row:
@@ -37,9 +42,8 @@ class _Row:
 	## The columns, and after them the last movement of each smooth one.
 	var words := PackedInt32Array()
 	var blobs := {}
-	## The last frames in which the row had a change, and in which that went beyond its smooth columns.
+	## The last frame in which the row had a change.
 	var moved_in := -1
-	var edited_in := -1
 	## The mirror keeps the row's entity here.
 	var entity: RefCounted
 
@@ -48,7 +52,9 @@ class _Row:
 class _Rows:
 	var all: Array[_Row] = []
 	var removed: Array[_Row] = []
-	var changed: Array[_Row] = []
+	var changed := []
+	## By each column that is not smooth, the changed rows in which it differs. A catch-up does not say.
+	var edited := {}
 	var added: Array[_Row] = []
 
 
@@ -56,17 +62,21 @@ func _init(schema: _Layout) -> void:
 	layout = schema
 	for table in layout.tables:
 		tables.append(_Rows.new())
-	for head in 64:
-		var ones := 0
-		while head >> ones & 1:
-			ones += 1
-		_heads.append(mini(ones + 1, 6))
-		_widths.append(_Reader.WIDTHS[ones])
+	if _codes:
+		return
+	_codes.resize(1 << CODE_BITS)
+	_codes.fill(0)
+	for ones in 4:
+		var length := ones + 1 + _Reader.WIDTHS[ones]
+		for zigzag in 1 << _Reader.WIDTHS[ones]:
+			for bits in range(zigzag << (ones + 1) | (1 << ones) - 1, _codes.size(), 1 << length):
+				_codes[bits] = (((zigzag >> 1) ^ -(zigzag & 1)) + CODE_BIAS) * 16 + length
 
 
 ## Applies the body of a frame of kind 0 to 3. The reader notes any damage.
 func apply(kind: int, reader: _Reader) -> void:
 	was_view = kind == VIEW
+	was_catch_up = kind == CATCH_UP
 	if was_view:
 		time = 0
 		n = 0
@@ -82,6 +92,7 @@ func apply(kind: int, reader: _Reader) -> void:
 		var rows := tables[table.index]
 		rows.removed.clear()
 		rows.changed.clear()
+		rows.edited.clear()
 		rows.added.clear()
 		if reader.bits(1) and not reader.damage:
 			_remove(rows, reader)
@@ -113,64 +124,82 @@ func _remove(rows: _Rows, reader: _Reader) -> void:
 	rows.all = kept
 
 
-# A call costs more than reading a number, so this loop over all moving rows reads the bytes itself.
+# A call or a member costs more than reading a number, so this loop over all moving rows has everything in variables.
 func _change(table: _Table, rows: _Rows, kind: int, reader: _Reader) -> void:
-	var all := rows.all
+	var all: Array = rows.all
 	var changed := rows.changed
 	var bytes := reader.bytes
+	var codes := _codes
 	var columns := table.smooth_columns
-	var masks := table.smooth_masks
 	var movements := table.kinds.size()
+	var frame := frames
+	var moving_in := frame - 1 if kind == STEP else -2
+	var count := reader.count()
+	var at := reader.at
+	var end := reader.end
+	var size := all.size()
 	var place := -1
-	for nth in reader.count():
-		var at := reader.at
+	for nth in count:
 		if bytes[at >> 3] >> (at & 7) & 1:
 			at += 1
 			place += 1
 		else:
+			reader.at = at
 			place += reader.count() + 1
-			at = reader.at
-		if place >= all.size() or at > reader.end or reader.damage:
+			at = end + 1 if reader.damage else reader.at
+		if place >= size or at > end:
 			reader.refuse(NO_ROW)
 			return
-		var row := all[place]
+		var row: Variant = all[place]
 		changed.append(row)
 		if kind == CATCH_UP:
 			reader.at = at
-			row.edited_in = frames
 			_read_whole(table, row, reader)
+			at = reader.at
 			continue
-		var words := row.words
-		var was_moving := kind == STEP and row.moved_in == frames - 1
-		row.moved_in = frames
-		for index in columns.size():
-			var word := bytes.decode_u32(at >> 3) >> (at & 7)
-			var head := _heads[word & 63]
-			var width := _widths[word & 63]
-			if width == 32:
-				word = (bytes.decode_u32(at >> 3) | bytes.decode_u16((at >> 3) + 4) << 32) >> (at & 7)
-			at += head + width
-			word = word >> head & ((1 << width) - 1)
-			word = (word >> 1) ^ -(word & 1)
+		var words: PackedInt32Array = row.words
+		var was_moving: bool = row.moved_in == moving_in
+		row.moved_in = frame
+		var last := movements
+		for column in columns:
+			var code := codes[bytes.decode_u32(at >> 3) >> (at & 7) & (1 << CODE_BITS) - 1]
+			var movement := (code >> 4) - CODE_BIAS
+			at += code & 15
+			if code == 0:
+				reader.at = at
+				movement = reader.number()
+				at = reader.at
 			if was_moving:
-				word += words[movements + index]
-			# The array wraps each sum to 32 bits.
-			words[movements + index] = word
-			words[columns[index]] = (words[columns[index]] + word) & masks[index]
-		reader.at = at + 1
+				movement += words[last]
+			# The array wraps each sum to 32 bits. An angle has fewer, and is masked when it is read.
+			words[last] = movement
+			words[column] += movement
+			last += 1
 		if bytes[at >> 3] >> (at & 7) & 1:
-			_edit(table, row, reader)
+			at = _edit(table, rows.edited, row, at + 1, reader)
+		else:
+			at += 1
+	reader.at = at
+	if at > end:
+		reader.refuse(_Reader.ENDS_EARLY)
 
 
-func _edit(table: _Table, row: _Row, reader: _Reader) -> void:
-	row.edited_in = frames
+# Reads the columns that are not smooth, from the bit `at` on. Returns where they end.
+func _edit(table: _Table, edited: Dictionary, row: _Row, at: int, reader: _Reader) -> int:
+	var bytes := reader.bytes
+	var kinds := table.kinds
 	for column in table.other_columns:
-		if not reader.bits(1):
+		at += 1
+		if not bytes[(at - 1) >> 3] >> ((at - 1) & 7) & 1:
 			continue
-		if table.kinds[column]:
-			row.blobs[column] = _read_blob(table.kinds[column], reader)
+		reader.at = at
+		if kinds[column]:
+			row.blobs[column] = _read_blob(kinds[column], reader)
 		else:
 			row.words[column] += reader.number()
+		at = reader.at
+		edited.get_or_add(column, []).append(row)
+	return at
 
 
 func _add(table: _Table, rows: _Rows, reader: _Reader) -> void:

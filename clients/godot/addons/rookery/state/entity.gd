@@ -7,7 +7,7 @@ const _Table := preload("table.gd")
 var parent: _Entity
 var key: Variant
 var table: _Table
-## The fields' values. A change replaces the array, so that the past can keep it.
+## The fields' values in the newest state.
 var values: Array
 ## The match time of the last change.
 var changed_at: int

@@ -93,6 +93,25 @@ func read(words: PackedInt32Array, blobs: Dictionary) -> Variant:
 	return value
 
 
+## Returns a smooth field's values in rows with these columns.
+func read_smooth(rows: Array) -> Array:
+	var values := []
+	var at := column
+	if type == _Type.FIXED:
+		var divisor := scale
+		for words: PackedInt32Array in rows:
+			values.append(words[at] / divisor)
+	elif type == _Type.ANGLE:
+		var bits := mask
+		var unit := TAU / (mask + 1)
+		for words: PackedInt32Array in rows:
+			values.append((words[at] & bits) * unit)
+	else:
+		for words: PackedInt32Array in rows:
+			values.append(read(words, {}))
+	return values
+
+
 ## Returns the value of a field that nobody has set.
 func blank() -> Variant:
 	if is_optional:

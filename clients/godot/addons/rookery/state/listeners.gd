@@ -23,11 +23,6 @@ func add(rows: RookeryRows) -> void:
 	_new.append(rows)
 
 
-func clear() -> void:
-	_all.clear()
-	_new.clear()
-
-
 ## Tells new listeners of the rows that are there.
 func announce() -> void:
 	while _new:
@@ -40,7 +35,7 @@ func announce() -> void:
 
 ## Applies the changes, and returns a function that emits the signals.
 func apply(changes: _Changes) -> Callable:
-	_all = _all.filter(func(rows: RookeryRows) -> bool: return not rows._is_stopped)
+	RookeryRows._prune(_all)
 	var entities: Array[_Entity] = []
 	if _all:
 		entities = changes.entities()

@@ -9,6 +9,7 @@ const _Copy := preload("copy.gd")
 const _Entity := preload("entity.gd")
 const _Field := preload("field.gd")
 const _Layout := preload("layout.gd")
+const _Paths := preload("paths.gd")
 const _Table := preload("table.gd")
 
 ## The root is there from the first view on.
@@ -17,6 +18,7 @@ var layout: _Layout
 
 var _copy: _Copy
 var _frames := 0
+var _tick_ms := 0.0
 ## By each entity, those below it by their tables' ids and their keys. In the entity they would make a cycle.
 var _below := {}
 
@@ -27,12 +29,13 @@ func is_behind(copy: _Copy) -> bool:
 
 
 ## Returns the changes since the last call. The rows of another match are other rows whatever their keys.
-func read(copy: _Copy, is_another_match: bool) -> _Changes:
+func read(copy: _Copy, is_another_match: bool, tick_ms: float) -> _Changes:
 	var is_step := copy == _copy and copy.frames == _frames + 1 and not copy.was_view
 	# A resume brings the same schema again, whose tables then stay the same objects.
 	if not layout or layout.text != copy.layout.text:
 		layout = copy.layout
 	_copy = copy
+	_tick_ms = tick_ms
 	_frames = copy.frames
 	# A view has all rows anew, and most are still the same, so removals are decided last.
 	var missing := _forget(copy) if is_step else _forget_all()
@@ -42,13 +45,21 @@ func read(copy: _Copy, is_another_match: bool) -> _Changes:
 	changes.time = copy.time
 	for table in layout.tables:
 		var rows := copy.tables[table.index]
-		var edits := _Changes._Updates.new(table, false)
-		if is_step and rows.changed:
-			_move(rows.changed, edits, changes)
+		var is_listed := is_step and not copy.was_catch_up
+		var moved := rows.changed.duplicate() if is_listed else []
+		# By the number of each field that is not smooth, the rows in which it has changed.
+		var edited := {}
+		for column: int in rows.edited if is_listed else {}:
+			edited.get_or_add(table.owners[column], []).append_array(rows.edited[column])
+		var whole := rows.changed.duplicate() if is_step and not is_listed else []
 		for row in rows.added if is_step else rows.all:
-			_add(row, is_step, edits, changes)
-		if edits.entities:
-			changes.updates.append(edits)
+			if _add(table, row, is_step, changes):
+				whole.append(row)
+		for row: _Copy._Row in whole:
+			_compare(table, row, moved, edited, changes)
+		_move(table, moved, changes)
+		for index: int in edited:
+			_edit(table, table.fields[index], edited[index], changes)
 	changes.steps.assign(_removals(missing) + changes.steps)
 	return changes
 
@@ -98,75 +109,109 @@ func _forget_all() -> Array[_Entity]:
 	return missing
 
 
-func _move(rows: Array[_Copy._Row], edits: _Changes._Updates, changes: _Changes) -> void:
-	var table := edits.table
-	var moves := _Changes._Updates.new(table, true)
-	for row in rows:
-		var entity: _Entity = row.entity
-		if not entity or not entity.is_there:
-			continue
-		if row.edited_in == _frames:
-			_edit(entity, row, edits, changes)
-			continue
-		var values := entity.values.duplicate()
-		var words := row.words
-		for field in table.smooth:
-			if field.type == _Field._Type.FIXED:
-				values[field.index] = words[field.column] / field.scale
-			else:
-				values[field.index] = field.read(words, row.blobs)
-		if values != entity.values:
-			moves.entities.append(entity)
-			moves.values.append(values)
-			moves.since.append(entity.changed_at)
-			entity.values = values
-			entity.changed_at = changes.time
-	if moves.entities:
-		changes.updates.append(moves)
-
-
-func _add(row: _Copy._Row, is_step: bool, edits: _Changes._Updates, changes: _Changes) -> void:
-	var table := edits.table
+# Returns whether the row is an entity that was there before.
+func _add(table: _Table, row: _Copy._Row, is_step: bool, changes: _Changes) -> bool:
 	var parent: _Entity = row.parent.entity if row.parent else null
 	row.entity = null
 	if row.parent and not (parent and parent.is_there):
-		return
+		return false
 	var siblings: Dictionary = _below.get_or_add(parent, {}).get_or_add(table.id, {}) if parent else {}
 	var entity: _Entity = siblings.get(row.key) if parent else root
 	# Only damaged bytes repeat a key.
 	if parent and entity and entity.is_there:
-		return
+		return false
 	if entity and not (is_step and table.key != "index" and table.key != "none"):
 		entity.is_there = true
-		_edit(entity, row, edits, changes)
-	else:
-		entity = _Entity.new()
-		entity.parent = parent
-		entity.key = row.key
-		entity.table = table
-		entity.values = _values_of(table, row)
-		entity.changed_at = changes.time
-		siblings[row.key] = entity
-		if not parent:
-			root = entity
-		changes.steps.append(_Changes._Step.new(_Changes._Step._Kind.ADD, entity))
+		row.entity = entity
+		return true
+	entity = _Entity.new()
+	entity.parent = parent
+	entity.key = row.key
+	entity.table = table
+	entity.values = _values_of(table, row)
+	entity.changed_at = changes.time
+	siblings[row.key] = entity
+	if not parent:
+		root = entity
+	changes.steps.append(_Changes._Step.new(_Changes._Step._Kind.ADD, entity))
 	row.entity = entity
+	return false
 
 
-func _edit(entity: _Entity, row: _Copy._Row, edits: _Changes._Updates, changes: _Changes) -> void:
-	var values := _values_of(edits.table, row)
-	if entity.table != edits.table:
-		entity.table = edits.table
+# Finds what differs in a row that has come whole.
+func _compare(table: _Table, row: _Copy._Row, moved: Array, edited: Dictionary, changes: _Changes) -> void:
+	var entity: _Entity = row.entity
+	if not entity:
+		return
+	var values := _values_of(table, row)
+	if entity.table != table:
+		entity.table = table
 		entity.values = values
+		entity.changed_at = changes.time
 		changes.steps.append(_Changes._Step.new(_Changes._Step._Kind.RESHAPE, entity))
 	elif values != entity.values:
-		entity.values = values
-		edits.entities.append(entity)
-		edits.values.append(values)
-		edits.since.append(entity.changed_at)
-	else:
-		return
-	entity.changed_at = changes.time
+		moved.append(row)
+		for field in table.fields:
+			if not field.is_smooth and not _Paths.is_equal(values[field.index], entity.values[field.index]):
+				edited.get_or_add(field.index, []).append(row)
+
+
+# Takes the smooth fields of changed rows. A row that stood still begins to move one tick before the frame.
+func _move(table: _Table, rows: Array, changes: _Changes) -> void:
+	var time := changes.time
+	var still_before := floori(time - 1.5 * _tick_ms - 0.001)
+	# By the time of their last change: the entities, their values and their words. Nearly all are in one group.
+	var groups := {}
+	var group_time := still_before - 1
+	var entities: Array
+	var values: Array
+	var words: Array
+	for row: Variant in rows:
+		var entity: Variant = row.entity
+		if not entity:
+			continue
+		var since := maxi(entity.changed_at, still_before)
+		entity.changed_at = time
+		if since != group_time:
+			group_time = since
+			var group: Array = groups.get_or_add(since, [[], [], []])
+			entities = group[0]
+			values = group[1]
+			words = group[2]
+		entities.append(entity)
+		values.append(entity.values)
+		words.append(row.words)
+	for since: int in groups if table.smooth else {}:
+		var updates := _Changes._Updates.new(table, table.smooth)
+		updates.begin = time - _tick_ms if since == still_before else float(since)
+		updates.entities = groups[since][0]
+		for field in table.smooth:
+			updates.values.append(field.read_smooth(groups[since][2]))
+			updates.befores.append(_exchange(groups[since][1], field.index, updates.values[-1]))
+		changes.updates.append(updates)
+
+
+# Gives each array its new item at an index, and returns the items that were there.
+static func _exchange(arrays: Array, index: int, items: Array) -> Array:
+	var befores := items.duplicate()
+	for at in arrays.size():
+		var array: Array = arrays[at]
+		befores[at] = array[index]
+		array[index] = items[at]
+	return befores
+
+
+func _edit(table: _Table, field: _Field, rows: Array, changes: _Changes) -> void:
+	var updates := _Changes._Updates.new(table, [field])
+	var values := []
+	for row: Variant in rows:
+		var entity: Variant = row.entity
+		if entity:
+			values.append(field.read(row.words, row.blobs))
+			updates.entities.append(entity)
+			entity.values[field.index] = values[-1]
+	updates.values.append(values)
+	changes.updates.append(updates)
 
 
 static func _values_of(table: _Table, row: _Copy._Row) -> Array:

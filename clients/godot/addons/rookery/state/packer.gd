@@ -67,8 +67,12 @@ func _init(channel: int, offer: int, types: Array) -> void:
 
 ## Rounds the input's `rounded()` fields in place, and returns whether `pack` takes it. Any other input travels as JSON.
 func prepare(input: Variant) -> bool:
-	var type := _place_of(input.get("type"), _tags) if input is Dictionary else -1
-	return type >= 0 and _prepare(_types[type], input, 1)
+	return knows(input) and _prepare(_types[_place_of(input.type, _tags)], input, 1)
+
+
+## Returns whether the schema has the input's type.
+func knows(input: Variant) -> bool:
+	return input is Dictionary and _place_of(input.get("type"), _tags) >= 0
 
 
 ## Returns the frame of a prepared input. `received` counts the channel's frames, and `shown` is a match time or -1.

@@ -4,7 +4,6 @@ extends RefCounted
 
 const _Changes := preload("changes.gd")
 const _Entity := preload("entity.gd")
-const _Slot := preload("slot.gd")
 const _StateTree := preload("tree.gd")
 
 ## While nothing is drawn, frames wait no longer than this beyond the two ticks. The clock is never so far behind.
@@ -14,6 +13,33 @@ const FRAMES_MAX := 1000
 var tree := _StateTree.new()
 
 var _frames: Array[_Changes] = []
+## What the last drawing has found out about the updates that it blended.
+var _blends := {}
+
+
+class _Blend:
+	## The rows' structs, as of this version of the tree.
+	var structs: Array
+	var version := -1
+	## For each field, each row's value at the beginning and its way from there.
+	var froms: Array[PackedFloat64Array] = []
+	var ways: Array[PackedFloat64Array] = []
+
+	func _init(updates: _Changes._Updates) -> void:
+		for index in updates.fields.size():
+			var field := updates.fields[index]
+			var from := PackedFloat64Array(updates.befores[index])
+			var way := PackedFloat64Array(updates.values[index])
+			# A way below this is neither a jump nor more than half a turn.
+			var plain_max := minf(field.jump, INF if field.mask < 0 else 3.0)
+			for at in way.size():
+				var by := way[at] - from[at]
+				if absf(by) > plain_max:
+					by = field.way(from[at], way[at])
+					by = 0.0 if is_nan(by) else by
+				way[at] = by
+			froms.append(from)
+			ways.append(way)
 
 
 ## Begins with these entities, parents first.
@@ -37,40 +63,33 @@ func reach(time: float) -> void:
 ## Makes the tree show a match time that is no earlier than the last one.
 func show(time: float, tick_ms: float) -> void:
 	reach(time)
+	var blends := {}
 	for frame in _frames:
 		if frame.time - 1.5 * tick_ms > time:
 			break
 		for updates in frame.updates:
-			if updates.table.smooth:
-				_blend(updates, frame.time, time, tick_ms)
+			if updates.begin <= time:
+				blends[updates] = _blends[updates] if _blends.has(updates) else _Blend.new(updates)
+				_blend(updates, blends[updates], (time - updates.begin) / (frame.time - updates.begin))
+	_blends = blends
 
 
-func _blend(updates: _Changes._Updates, end: float, time: float, tick_ms: float) -> void:
-	var table := updates.table
-	var slots := tree.slots
-	var since := updates.since
-	for at in since.size():
-		# A row that stood still begins to move one tick before its frame.
-		var begin := end - tick_ms if end - since[at] > 1.5 * tick_ms else float(since[at])
-		if begin > time:
-			continue
-		var slot: _Slot = slots.get(updates.entities[at])
-		if not slot or slot.table != table:
-			continue
-		var part := (time - begin) / (end - begin)
-		var before := slot.values
-		var after := updates.values[at]
-		for field in table.smooth:
-			var from: float = before[field.index]
-			var to: float = after[field.index]
-			if from == to:
-				continue
-			var is_plain := field.mask < 0
-			var way := to - from if is_plain else field.distance(from, to)
-			if absf(way) > field.jump:
-				continue
-			var value := from + way * part if is_plain else fposmod(from + way * part, TAU)
-			if field.name:
-				slot.value[field.name] = value
-			else:
-				slot.place(field.path, value)
+func _blend(updates: _Changes._Updates, blend: _Blend, part: float) -> void:
+	if blend.version != tree.version:
+		blend.version = tree.version
+		blend.structs = tree.structs_of(updates)
+	var structs := blend.structs
+	for index in updates.fields.size():
+		var field := updates.fields[index]
+		var name := field.name
+		var froms := blend.froms[index]
+		var ways := blend.ways[index]
+		if name and field.mask < 0:
+			for at in ways.size():
+				structs[at][name] = froms[at] + ways[at] * part
+		elif name:
+			for at in ways.size():
+				structs[at][name] = fposmod(froms[at] + ways[at] * part, TAU)
+		else:
+			var value_of := func(at: int) -> float: return field.moved(froms[at], ways[at] * part)
+			tree.write(updates, structs, field, range(ways.size()).map(value_of))

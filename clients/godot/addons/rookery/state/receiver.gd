@@ -100,10 +100,13 @@ func input(match_id: String, data: Variant, shown: float) -> Dictionary:
 	var packer := channel.packer
 	if packer and packer.prepare(data):
 		return {"data": data, "compact": func(n: int) -> PackedByteArray: return channel.packed(n, time, packer, data)}
+	var made := {"data": data}
+	if packer and packer.knows(data):
+		made["is_misfit"] = true
 	var payload: PackedByteArray = data if data is PackedByteArray else _Json.write(data).to_utf8_buffer()
-	if payload.size() > COMPACT_MAX:
-		return {"data": data}
-	return {"data": data, "compact": func(n: int) -> PackedByteArray: return channel.compact(n, time, payload)}
+	if payload.size() <= COMPACT_MAX:
+		made["compact"] = func(n: int) -> PackedByteArray: return channel.compact(n, time, payload)
+	return made
 
 
 func _find(match_id: String) -> _Channel:

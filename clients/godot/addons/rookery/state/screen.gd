@@ -101,6 +101,9 @@ func _cover_table(stands: _Stands, ahead: Dictionary, predicted: Dictionary) -> 
 		if part.owns(_tree.slots[pasts[key]].value, key):
 			keys[key] = true
 	stands.hidden.clear()
+	# A step may add and remove rows within the predicted ones.
+	if part.table.children:
+		_tree.version += 1
 	for key: Variant in keys:
 		var past: _Entity = pasts.get(key)
 		var slot: _Slot = _tree.slots.get(past)
@@ -167,24 +170,18 @@ func _release(part: _Part, stand: _Stand, past: _Entity) -> _Stand:
 func _lift(stands: _Stands) -> void:
 	var part := stands.part
 	if part.table.parent < 0:
-		_tree.root_slot.write(_tree.root_slot.table.fields)
+		_tree.root_slot.write(_tree.root_values)
+	_tree.version += 1
 	var pasts := _tree.entities_of(part.table)
 	for key: Variant in stands.rows.merged(stands.hidden):
 		_put(part, key, _tree.slots[pasts[key]].value if pasts.has(key) else null)
 
 
-# Shows this dictionary for an entity from now on. If it was the past's own, the past makes the row anew.
+# Shows this dictionary for an entity from now on. If it was the past's own, the past goes on with a copy.
 func _take_over(entity: _Entity, object: Dictionary) -> void:
-	var slot: _Slot = _tree.slots[entity]
 	_objects[entity] = object
-	if not is_same(object, slot.value):
-		return
-	for other: _Entity in _tree.slots.keys() if slot.table.children else [entity]:
-		var above := other
-		while above and above != entity:
-			above = above.parent
-		if above:
-			_tree.add(other, _tree.slots[other].table, _tree.slots[other].values)
+	if is_same(object, _tree.slots[entity].value):
+		_tree.renew(entity)
 
 
 # Sets or removes a row of a top-level table. After an upgrade the past may lack the table for a moment.
@@ -192,6 +189,10 @@ func _put(part: _Part, key: Variant, row: Variant) -> void:
 	for table in _tree.root_slot.table.children:
 		if table.id != part.table.id:
 			continue
+		var there: Variant = _Paths.read(_tree.root, table.path)
+		if is_same(there.get(key) if table.key != "none" and there is Dictionary else there, row):
+			return
+		_tree.version += 1
 		var place := _Slot.new(_tree.root_slot, table, key)
 		if row == null:
 			place.hide()

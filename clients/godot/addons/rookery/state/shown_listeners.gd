@@ -4,13 +4,15 @@ extends RefCounted
 ## So the game hears of exactly the rows that are drawn, and nothing piles up while nothing is drawn.
 
 const _Paths := preload("paths.gd")
+const _StateTree := preload("tree.gd")
 const _Table := preload("table.gd")
 
 ## Whether signals are being emitted. The drawing must not change meanwhile.
 var is_telling := false
 
-## What each listener knows, outer tables first.
-var _all := {}
+## Outer tables come first.
+var _all: Array[RookeryRows] = []
+var _has_new := false
 ## The signals that a drawing causes, each as the arguments of `_emit`.
 var _removed: Array[Array] = []
 var _added: Array[Array] = []
@@ -26,37 +28,47 @@ class _Known:
 	## Its fields, if somebody listens to changes.
 	var before: Variant
 	var below := {}
+	## Of the root: the version of the tree in the drawing before.
+	var version := -1
 
 
 func add(rows: RookeryRows) -> void:
-	var order := _all.keys() + [rows]
-	order.sort_custom(func(one: RookeryRows, other: RookeryRows) -> bool: return one.table < other.table)
-	var all := {}
-	for one: RookeryRows in order:
-		all[one] = _all.get(one, _Known.new())
-	_all = all
+	var is_before := func(one: RookeryRows, other: RookeryRows) -> bool: return one.table < other.table
+	rows._known = _Known.new()
+	_all.insert(_all.bsearch_custom(rows, is_before, false), rows)
+	_has_new = true
 
 
-## Emits removals with children before their parents, then additions with parents first, then changes.
-func tell(root: Dictionary, table: _Table) -> void:
-	for rows: RookeryRows in _all.keys():
-		if rows._is_stopped:
-			_all.erase(rows)
-			continue
-		var way := _way_to(table, rows.table)
-		if way:
-			_visit(rows, _all[rows], root, way, [])
-		else:
-			_forget(rows, _all[rows].below, _all[rows].below.keys())
-	_removed.reverse()
-	var calls := _removed + _added + _changed
-	_removed = []
-	_added = []
-	_changed = []
-	is_telling = true
-	for arguments: Array in calls:
-		_emit.callv(arguments)
-	is_telling = false
+## Emits removals with children before their parents, then additions with parents first, then changes. Listeners that
+## a handler adds hear of the same drawing.
+func tell(tree: _StateTree) -> void:
+	RookeryRows._prune(_all)
+	_has_new = true
+	while _has_new:
+		_has_new = false
+		for rows in _all:
+			_find_news(rows, rows._known, tree)
+		_removed.reverse()
+		var calls := _removed + _added + _changed
+		_removed = []
+		_added = []
+		_changed = []
+		is_telling = true
+		for arguments: Array in calls:
+			_emit.callv(arguments)
+		is_telling = false
+
+
+func _find_news(rows: RookeryRows, top: _Known, tree: _StateTree) -> void:
+	if top.version == tree.version and rows.changed.get_connections().is_empty():
+		return
+	var way := _way_to(tree.root_slot.table, rows.table)
+	if way:
+		_visit(rows, top, tree.root, way, [])
+	else:
+		_forget(rows, top.below, top.below.keys())
+	# Structs come and go only with the tree's version.
+	top.version = tree.version if way and way[-1].is_struct else -1
 
 
 # Returns the tables from a child of `from` to the one of this name.
@@ -79,6 +91,9 @@ func _visit(rows: RookeryRows, holder: _Known, value: Variant, way: Array, paren
 	var table: _Table = way[0]
 	var found: Variant = _Paths.read(value, table.path)
 	var by_id := _by_id(table, found)
+	if table.key != "none" and parents.size() < rows._within.size():
+		var only: Variant = rows._within[parents.size()]
+		by_id = {only: by_id[only]} if by_id.has(only) else {}
 	var last := holder.below
 	var wants_changes := way.size() == 1 and not rows.changed.get_connections().is_empty()
 	var is_simple := way.size() == 1 and not wants_changes and table.key != "index"

@@ -1,7 +1,6 @@
 extends RefCounted
 ## An entity's place in a tree, and the game's object for it.
 
-const _Field := preload("field.gd")
 const _Paths := preload("paths.gd")
 const _Slot := preload("slot.gd")
 const _Table := preload("table.gd")
@@ -9,7 +8,6 @@ const _Table := preload("table.gd")
 var parent: _Slot
 var key: Variant
 var table: _Table
-var values: Array
 ## The row as the game sees it: a struct, a plain value or a collection.
 var value: Variant
 
@@ -20,9 +18,9 @@ func _init(above: _Slot, of: _Table, at: Variant) -> void:
 	key = at
 
 
-## Gives these fields of the row their `values`.
-func write(fields: Array[_Field]) -> void:
-	for field in fields:
+## Gives the row's fields these values.
+func write(values: Array) -> void:
+	for field in table.fields:
 		place(field.path, values[field.index])
 
 
@@ -59,6 +57,10 @@ func hide() -> void:
 	elif rows is Dictionary:
 		rows.erase(key)
 	elif rows is Array and key < rows.size():
+		# An item that may be null is no gap. No rule hides such items, so they go only from the end.
+		if not table.is_struct and (table.fields[0].is_optional if table.is_plain else table.children[0].key == "none"):
+			rows.resize(key)
+			return
 		rows[key] = null
 		while rows and rows[-1] == null:
 			rows.pop_back()

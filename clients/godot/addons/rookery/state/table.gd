@@ -27,8 +27,9 @@ var children: Array[_Table] = []
 var shape := {}
 ## For each column: 0 for a word, or the type of a field of text or bytes.
 var kinds := PackedInt32Array()
+## For each column, the number of its field.
+var owners := PackedInt32Array()
 var smooth_columns := PackedInt32Array()
-var smooth_masks := PackedInt32Array()
 var other_columns := PackedInt32Array()
 
 
@@ -110,7 +111,6 @@ func _add_field(field: _Field) -> void:
 	field.column = kinds.size()
 	if field.is_smooth:
 		smooth.append(field)
-		smooth_masks.append(field.mask)
 		_add_column(smooth_columns, 0)
 		return
 	_add_column(other_columns, field.type if field.type >= _Field._Type.TEXT else 0)
@@ -121,6 +121,7 @@ func _add_field(field: _Field) -> void:
 func _add_column(columns: PackedInt32Array, kind: int) -> void:
 	columns.append(kinds.size())
 	kinds.append(kind)
+	owners.append(fields.size() - 1)
 
 
 func _struct_at(names: Array) -> Dictionary:

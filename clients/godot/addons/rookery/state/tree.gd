@@ -5,6 +5,7 @@ extends RefCounted
 
 const _Changes := preload("changes.gd")
 const _Entity := preload("entity.gd")
+const _Field := preload("field.gd")
 const _Paths := preload("paths.gd")
 const _Slot := preload("slot.gd")
 const _Table := preload("table.gd")
@@ -14,6 +15,10 @@ var root := {}
 var root_slot: _Slot
 ## The slot of each entity, parents first.
 var slots := {}
+## The values of the root's fields, which a prediction may cover.
+var root_values := []
+## Counts the times that a row's object has come, gone or been replaced.
+var version := 0
 
 ## By the id of each top-level table, its entities by their keys.
 var _tops := {}
@@ -22,6 +27,7 @@ var _tops := {}
 ## Applies a frame. Returns the slots that came and went, each as `[is_added, Slot]`.
 func apply(changes: _Changes) -> Array[Array]:
 	var comings: Array[Array] = []
+	version += changes.steps.size()
 	for step in changes.steps:
 		var slot: _Slot = slots.get(step.entity)
 		if step.kind == _Changes._Step._Kind.ADD:
@@ -37,23 +43,23 @@ func apply(changes: _Changes) -> Array[Array]:
 				slot.hide()
 			comings.append([false, slot])
 	for updates in changes.updates:
-		_update(updates)
+		_update(updates, structs_of(updates))
 	return comings
 
 
 ## Gives an entity a new slot and a new object.
 func add(entity: _Entity, table: _Table, values: Array) -> _Slot:
 	var slot := _Slot.new(slots.get(entity.parent), table, entity.key)
-	slot.values = values
 	slots[entity] = slot
 	if not slot.parent:
 		root_slot = slot
 		slot.value = root
+		root_values = values.duplicate()
 	elif table.is_struct:
 		slot.place([], {})
 	if slot.parent == root_slot:
 		entities_of(table)[entity.key] = entity
-	slot.write(table.fields)
+	slot.write(values)
 	for child in table.children:
 		slot.place(child.path, child.empty())
 	return slot
@@ -64,25 +70,59 @@ func entities_of(table: _Table) -> Dictionary:
 	return _tops.get_or_add(table.id, {})
 
 
-func _update(updates: _Changes._Updates) -> void:
-	var fields := updates.table.smooth if updates.are_moves else updates.table.fields
-	var entities := updates.entities
-	for at in entities.size():
-		var slot: _Slot = slots[entities[at]]
-		var values := updates.values[at]
-		slot.values = values
-		for field in fields:
-			if field.name:
-				slot.value[field.name] = values[field.index]
-			else:
-				slot.place(field.path, values[field.index])
+## Goes on with a copy of an entity's struct and of all that is in it.
+func renew(entity: _Entity) -> void:
+	var top: _Slot = slots[entity]
+	top.value = top.value.duplicate(true)
+	version += 1
+	var renewed := {top: true}
+	for slot: _Slot in slots.values() if top.table.children else []:
+		if renewed.has(slot.parent):
+			renewed[slot] = true
+			var rows: Variant = _Paths.read(slot.parent.value, slot.table.path)
+			slot.value = rows if slot.table.key == "none" else rows[slot.key]
+
+
+## Returns the structs of the updated rows. A row that the tree lacks, or has in another schema, gets a dummy.
+func structs_of(updates: _Changes._Updates) -> Array:
+	var structs := []
+	var all := slots
+	var table := updates.table
+	for entity: Variant in updates.entities:
+		var slot: Variant = all.get(entity)
+		structs.append(slot.value if slot and slot.table == table else {})
+	return structs
+
+
+## Gives a field these values in the updated rows, whose `structs` are known.
+func write(updates: _Changes._Updates, structs: Array, field: _Field, values: Array) -> void:
+	var name := field.name
+	if name:
+		for at in structs.size():
+			structs[at][name] = values[at]
+	elif field.path:
+		for at in structs.size():
+			_Paths.write(structs[at], field.path, values[at])
+	else:
+		for at in values.size():
+			var slot: _Slot = slots.get(updates.entities[at])
+			if slot and slot.table == updates.table:
+				slot.place([], values[at])
+
+
+func _update(updates: _Changes._Updates, structs: Array) -> void:
+	for at in updates.fields.size():
+		write(updates, structs, updates.fields[at], updates.values[at])
+		if updates.table.parent < 0:
+			root_values[updates.fields[at].index] = updates.values[at][0]
 
 
 # The schema has changed: the row loses what the new one lacks, and gets its new collections.
 func _reshape(slot: _Slot, table: _Table, values: Array) -> void:
 	var old := slot.table
 	slot.table = table
-	slot.values = values
+	if slot == root_slot:
+		root_values = values.duplicate()
 	var old_ids := old.children.map(func(child: _Table) -> String: return child.id)
 	if table.is_struct and not old.is_struct:
 		slot.place([], {})
@@ -93,7 +133,7 @@ func _reshape(slot: _Slot, table: _Table, values: Array) -> void:
 				_Paths.write(kept, child.path, _Paths.read(slot.value, child.path))
 		slot.value.clear()
 		slot.value.merge(kept)
-	slot.write(table.fields)
+	slot.write(values)
 	for child in table.children:
 		if child.id not in old_ids:
 			slot.place(child.path, child.empty())
