@@ -1,6 +1,7 @@
 extends "../case.gd"
 ## Replays clients/transcripts/state and inputs. docs/reference/clients.md has the format.
 
+const Past := preload("res://addons/rookery/state/past.gd")
 const Stage := preload("stage.gd")
 
 
@@ -37,6 +38,17 @@ func test_frames_give_the_states_and_events_of_their_transcripts() -> void:
 		_replay_state(transcript)
 	check(checks > 100, "there are transcripts")
 	print("     %d transcripts" % all.size())
+
+
+func test_what_is_drawn_catches_up_with_the_state() -> void:
+	for transcript: Dictionary in read_all("state"):
+		var stage := Stage.new(transcript["match"])
+		for step: Dictionary in transcript.steps:
+			stage.hear(bytes_of(step["in"]))
+			stage.now += 30.0
+			stage.draw()
+		stage.now += 1e9
+		check_equal(stage.draw(), stage.state, transcript.name)
 
 
 func test_inputs_are_rounded_and_packed_as_in_their_transcripts() -> void:
@@ -87,6 +99,8 @@ func _replay_state(transcript: Dictionary) -> void:
 			got.events = events
 		if not check_equal(plain(got), plain(step), "%s, step %d" % [transcript.name, at + 1], 1e-6):
 			return
+		if outcome and at % 3 == 2:
+			check_equal(plain(Past.new(stage._mirror.all()).tree.root), plain(stage.state), "a past that begins late")
 		stage.written.clear()
 		events.clear()
 		outcome.clear()

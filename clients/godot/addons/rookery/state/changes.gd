@@ -26,7 +26,8 @@ class _Step:
 		kind = what
 		entity = of
 		table = of.table
-		values = of.values.duplicate()
+		if kind <= _Kind.RESHAPE:
+			values = of.values()
 
 
 ## New values of some fields, in some rows of one table. They are kept by field, since a loop over rows is then short.
@@ -34,10 +35,10 @@ class _Updates:
 	var table: _Table
 	var entities := []
 	var fields: Array[_Field] = []
-	## For each field, an array with each entity's value.
-	var values: Array[Array] = []
+	## For each field, an array or a packed one with each entity's value.
+	var values := []
 	## For smooth fields: the values before, and the match time at which the rows begin to move away from those.
-	var befores: Array[Array] = []
+	var befores: Array[PackedFloat64Array] = []
 	var begin := INF
 
 	func _init(of: _Table, changed: Array[_Field]) -> void:

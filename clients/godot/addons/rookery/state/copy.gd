@@ -153,6 +153,9 @@ func _change(table: _Table, rows: _Rows, kind: int, reader: _Reader) -> void:
 		var row: Variant = all[place]
 		changed.append(row)
 		if kind == CATCH_UP:
+			# The mirror compares the row with the columns that it had.
+			row.words = row.words.duplicate()
+			row.blobs = {}
 			reader.at = at
 			_read_whole(table, row, reader)
 			at = reader.at

@@ -93,23 +93,30 @@ func read(words: PackedInt32Array, blobs: Dictionary) -> Variant:
 	return value
 
 
-## Returns a smooth field's values in rows with these columns.
-func read_smooth(rows: Array) -> Array:
-	var values := []
+## Returns a smooth field's values in rows with these words. `befores` gets those before the movement in column `last`.
+func read_smooth(rows: Array, last: int, befores: PackedFloat64Array) -> Variant:
+	var values := PackedFloat64Array()
 	var at := column
 	if type == _Type.FIXED:
 		var divisor := scale
 		for words: PackedInt32Array in rows:
 			values.append(words[at] / divisor)
-	elif type == _Type.ANGLE:
+			befores.append((words[at] - words[last]) / divisor)
+		return values
+	if type == _Type.ANGLE:
 		var bits := mask
 		var unit := TAU / (mask + 1)
 		for words: PackedInt32Array in rows:
 			values.append((words[at] & bits) * unit)
-	else:
-		for words: PackedInt32Array in rows:
-			values.append(read(words, {}))
-	return values
+			befores.append((words[at] - words[last] & bits) * unit)
+		return values
+	var exact := []
+	for words: PackedInt32Array in rows:
+		var earlier := words.duplicate()
+		earlier[at] -= words[last]
+		exact.append(read(words, {}))
+		befores.append(read(earlier, {}))
+	return exact
 
 
 ## Returns the value of a field that nobody has set.

@@ -76,6 +76,7 @@ func settle() -> bool:
 	slots.append_array(present)
 	if not table.is_struct:
 		return true
+	_tree.version += 1
 	var moved := present.filter(func(slot: _Slot) -> bool: return origins.get(slot.key, -1) != slot.key)
 	for slot: _Slot in moved:
 		slot.place([], _Paths.copy_structs(slot.value, table.shape))

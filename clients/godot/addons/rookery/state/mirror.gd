@@ -128,7 +128,8 @@ func _add(table: _Table, row: _Copy._Row, is_step: bool, changes: _Changes) -> b
 	entity.parent = parent
 	entity.key = row.key
 	entity.table = table
-	entity.values = _values_of(table, row)
+	entity.words = row.words
+	entity.blobs = row.blobs
 	entity.changed_at = changes.time
 	siblings[row.key] = entity
 	if not parent:
@@ -143,28 +144,36 @@ func _compare(table: _Table, row: _Copy._Row, moved: Array, edited: Dictionary, 
 	var entity: _Entity = row.entity
 	if not entity:
 		return
-	var values := _values_of(table, row)
+	var old_words := entity.words
+	var before := entity.values()
+	entity.words = row.words
+	entity.blobs = row.blobs
 	if entity.table != table:
 		entity.table = table
-		entity.values = values
 		entity.changed_at = changes.time
 		changes.steps.append(_Changes._Step.new(_Changes._Step._Kind.RESHAPE, entity))
-	elif values != entity.values:
-		moved.append(row)
-		for field in table.fields:
-			if not field.is_smooth and not _Paths.is_equal(values[field.index], entity.values[field.index]):
-				edited.get_or_add(field.index, []).append(row)
+		return
+	var values := entity.values()
+	if values == before:
+		return
+	moved.append(row)
+	# The decoder builds on a movement only after a step.
+	for at in table.smooth.size():
+		var column := table.smooth_columns[at]
+		row.words[table.kinds.size() + at] = row.words[column] - old_words[column]
+	for field in table.fields:
+		if not field.is_smooth and not _Paths.is_equal(values[field.index], before[field.index]):
+			edited.get_or_add(field.index, []).append(row)
 
 
 # Takes the smooth fields of changed rows. A row that stood still begins to move one tick before the frame.
 func _move(table: _Table, rows: Array, changes: _Changes) -> void:
 	var time := changes.time
 	var still_before := floori(time - 1.5 * _tick_ms - 0.001)
-	# By the time of their last change: the entities, their values and their words. Nearly all are in one group.
+	# By the time of their last change: the entities and their words. Nearly all are in one group.
 	var groups := {}
 	var group_time := still_before - 1
 	var entities: Array
-	var values: Array
 	var words: Array
 	for row: Variant in rows:
 		var entity: Variant = row.entity
@@ -174,31 +183,20 @@ func _move(table: _Table, rows: Array, changes: _Changes) -> void:
 		entity.changed_at = time
 		if since != group_time:
 			group_time = since
-			var group: Array = groups.get_or_add(since, [[], [], []])
+			var group: Array = groups.get_or_add(since, [[], []])
 			entities = group[0]
-			values = group[1]
-			words = group[2]
+			words = group[1]
 		entities.append(entity)
-		values.append(entity.values)
 		words.append(row.words)
 	for since: int in groups if table.smooth else {}:
 		var updates := _Changes._Updates.new(table, table.smooth)
 		updates.begin = time - _tick_ms if since == still_before else float(since)
 		updates.entities = groups[since][0]
-		for field in table.smooth:
-			updates.values.append(field.read_smooth(groups[since][2]))
-			updates.befores.append(_exchange(groups[since][1], field.index, updates.values[-1]))
+		for at in table.smooth.size():
+			var befores := PackedFloat64Array()
+			updates.values.append(table.smooth[at].read_smooth(groups[since][1], table.kinds.size() + at, befores))
+			updates.befores.append(befores)
 		changes.updates.append(updates)
-
-
-# Gives each array its new item at an index, and returns the items that were there.
-static func _exchange(arrays: Array, index: int, items: Array) -> Array:
-	var befores := items.duplicate()
-	for at in arrays.size():
-		var array: Array = arrays[at]
-		befores[at] = array[index]
-		array[index] = items[at]
-	return befores
 
 
 func _edit(table: _Table, field: _Field, rows: Array, changes: _Changes) -> void:
@@ -209,16 +207,8 @@ func _edit(table: _Table, field: _Field, rows: Array, changes: _Changes) -> void
 		if entity:
 			values.append(field.read(row.words, row.blobs))
 			updates.entities.append(entity)
-			entity.values[field.index] = values[-1]
 	updates.values.append(values)
 	changes.updates.append(updates)
-
-
-static func _values_of(table: _Table, row: _Copy._Row) -> Array:
-	var values := []
-	for field in table.fields:
-		values.append(field.read(row.words, row.blobs))
-	return values
 
 
 # A table's number is above its parent's, so the last tables come first.

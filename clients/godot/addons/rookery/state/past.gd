@@ -18,18 +18,14 @@ var _blends := {}
 
 
 class _Blend:
-	## The rows' structs, as of this version of the tree.
-	var structs: Array
-	var version := -1
-	## For each field, each row's value at the beginning and its way from there.
-	var froms: Array[PackedFloat64Array] = []
+	## For each field, each row's way from the value before.
 	var ways: Array[PackedFloat64Array] = []
 
 	func _init(updates: _Changes._Updates) -> void:
 		for index in updates.fields.size():
 			var field := updates.fields[index]
-			var from := PackedFloat64Array(updates.befores[index])
-			var way := PackedFloat64Array(updates.values[index])
+			var from := updates.befores[index]
+			var way := PackedFloat64Array(updates.values[index]).duplicate()
 			# A way below this is neither a jump nor more than half a turn.
 			var plain_max := minf(field.jump, INF if field.mask < 0 else 3.0)
 			for at in way.size():
@@ -38,14 +34,13 @@ class _Blend:
 					by = field.way(from[at], way[at])
 					by = 0.0 if is_nan(by) else by
 				way[at] = by
-			froms.append(from)
 			ways.append(way)
 
 
 ## Begins with these entities, parents first.
 func _init(entities: Array[_Entity]) -> void:
 	for entity in entities:
-		tree.add(entity, entity.table, entity.values)
+		tree.add(entity, entity.table, entity.values())
 
 
 func add(changes: _Changes, tick_ms: float) -> void:
@@ -75,14 +70,11 @@ func show(time: float, tick_ms: float) -> void:
 
 
 func _blend(updates: _Changes._Updates, blend: _Blend, part: float) -> void:
-	if blend.version != tree.version:
-		blend.version = tree.version
-		blend.structs = tree.structs_of(updates)
-	var structs := blend.structs
+	var structs := tree.structs_of(updates)
 	for index in updates.fields.size():
 		var field := updates.fields[index]
 		var name := field.name
-		var froms := blend.froms[index]
+		var froms := updates.befores[index]
 		var ways := blend.ways[index]
 		if name and field.mask < 0:
 			for at in ways.size():

@@ -22,6 +22,9 @@ var version := 0
 
 ## By the id of each top-level table, its entities by their keys.
 var _tops := {}
+## The last answers of `structs_of` in this version, as `[entities, structs]` by the first field.
+var _found := {}
+var _found_in := 0
 
 
 ## Applies a frame. Returns the slots that came and went, each as `[is_added, Slot]`.
@@ -85,7 +88,15 @@ func renew(entity: _Entity) -> void:
 
 ## Returns the structs of the updated rows. A row that the tree lacks, or has in another schema, gets a dummy.
 func structs_of(updates: _Changes._Updates) -> Array:
+	if _found_in != version:
+		_found_in = version
+		_found.clear()
+	# The same rows usually move in one tick after the other, and the past shows each tick in several frames.
+	var last: Array = _found.get(updates.fields[0], [])
+	if last and last[0] == updates.entities:
+		return last[1]
 	var structs := []
+	_found[updates.fields[0]] = [updates.entities, structs]
 	var all := slots
 	var table := updates.table
 	for entity: Variant in updates.entities:
@@ -95,7 +106,7 @@ func structs_of(updates: _Changes._Updates) -> Array:
 
 
 ## Gives a field these values in the updated rows, whose `structs` are known.
-func write(updates: _Changes._Updates, structs: Array, field: _Field, values: Array) -> void:
+func write(updates: _Changes._Updates, structs: Array, field: _Field, values: Variant) -> void:
 	var name := field.name
 	if name:
 		for at in structs.size():
@@ -104,7 +115,7 @@ func write(updates: _Changes._Updates, structs: Array, field: _Field, values: Ar
 		for at in structs.size():
 			_Paths.write(structs[at], field.path, values[at])
 	else:
-		for at in values.size():
+		for at: int in values.size():
 			var slot: _Slot = slots.get(updates.entities[at])
 			if slot and slot.table == updates.table:
 				slot.place([], values[at])
