@@ -3,9 +3,7 @@
 //
 // Usage: GODOT=path/to/godot node tests/godot/cluster.mjs BINARY EMPTY_DIR OUT_DIR
 
-import { once } from "node:events";
 import { appendFileSync } from "node:fs";
-import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { play, Tab } from "../browser/stage.mjs";
@@ -40,42 +38,39 @@ function prepare(game) {
   game.rookery("build");
 }
 
-/** Returns the URL of a slow line to a load balancer, which takes the first of these nodes that runs. */
-async function lineTo(nodes) {
-  const balancer = createServer({ noDelay: true }, (near) => {
-    const [host, port] = nodes.find((node) => node.process).client.split(":");
-    const far = connect({ host, port: Number(port), noDelay: true });
-    for (const [from, to] of [
-      [near, far],
-      [far, near],
-    ]) {
-      from.on("error", () => to.destroy()).pipe(to);
-    }
-  });
-  await once(balancer.listen(0, "127.0.0.1").unref(), "listening");
-  return delayLine(`127.0.0.1:${balancer.address().port}`, DELAY_MS, JITTER_MS);
+/** Starts three nodes that players reach only over slow lines, also when they resume on another. Each has the URL of its `line`. */
+async function startFarAway(game) {
+  const variables = { ROOKERY_NODE__PAGE_DIR: join(game.dir, "dist"), ROOKERY_CLUSTER__DIRECT: "false" };
+  const cluster = await Cluster.start(game.binary, game.work, () => ({ ...variables }));
+  await cluster.stop("SIGTERM");
+  for (const node of cluster.nodes) {
+    node.line = await delayLine(node.client, DELAY_MS, JITTER_MS);
+    node.own.ROOKERY_ADVERTISE__CLIENT = new URL(node.line).host;
+  }
+  await cluster.startStopped();
+  return cluster;
 }
 
 await play("cluster.mjs", Tab, 400, async (stage, { first: binary, second: work }) => {
   const game = new Game(binary, work);
   prepare(game);
   await game.audit();
-  const cluster = await Cluster.start(game.binary, game.work, () => ({ ROOKERY_NODE__PAGE_DIR: join(game.dir, "dist") }));
+  const cluster = await startFarAway(game);
   const [one, two, three] = cluster.nodes;
   const ops = ["--ops", two.ops];
   game.rookery("module", "publish", "race.wasm", ...ops);
-  game.edit("shared/state.ts", "name: t.text(),", "tyres: t.int().optional(), name: t.text(),");
+  game.edit("shared/state.ts", "name: t.text(),", "tyres: t.optional(t.int()), name: t.text(),");
   game.edit("match.ts", "LAPS = 1000", "LAPS = 2000");
   game.rookery("build");
 
   const players = [];
-  for (const nodes of [[one, two], [two]]) {
-    players.push(game.play("--", `--rookery-url=${await lineTo(nodes)}`));
+  for (const node of [one, two]) {
+    players.push(game.play("--", `--rookery-url=${node.line}`));
     await players.at(-1).until("it is seated", ({ seat }) => seat);
   }
   const [ana, ben] = players;
   const tab = await stage.tab("the page", { viewport: { width: 320, height: 300 } });
-  await tab.page.goto(await lineTo([two]));
+  await tab.page.goto(two.line);
   await ana.until("three cars race", ({ cars, state }) => Object.keys(cars).length === 3 && !state.countdown);
   const id = ana.report.match;
   const show = () => two.ask(`/v1/matches/${id}`).catch(() => ({}));
@@ -92,6 +87,8 @@ await play("cluster.mjs", Tab, 400, async (stage, { first: binary, second: work 
     await begin();
     await sleep(PHASE_MS);
     const figures = players.map(({ report }) => `${report.even} of ${report.ticks} even, ${report.wrong} of ${report.predictions} wrong`);
+    // A round trip is six ticks at least.
+    for (const { report } of players) expect(report.ahead >= 6, `only ${report.ahead} inputs are under way: the line is not slow`);
     console.log(`      after ${name}: ${figures.join("; ")}`);
   };
 
@@ -112,7 +109,7 @@ await play("cluster.mjs", Tab, 400, async (stage, { first: binary, second: work 
     await phase("the gateway's kill", async () => {
       expect(ana.report.node === one.name, `the gateway is ${ana.report.node}`);
       await one.stop("SIGKILL");
-      await ana.until("it has resumed", ({ node }) => node === two.name);
+      await ana.until("it has resumed", ({ node }) => node !== one.name);
     });
   });
 

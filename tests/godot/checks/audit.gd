@@ -141,6 +141,7 @@ func _report() -> void:
 		"even": _even,
 		"predictions": _predicted().x,
 		"wrong": _predicted().y,
+		"ahead": _predictor.prediction._pending.size() if _predictor.prediction else 0,
 		"backwards": _backwards,
 	}
 	print("report ", JSON.stringify(report))

@@ -121,18 +121,25 @@ impl Person {
         self.hears(kind, |frame| frame["id"] == id).await
     }
 
-    pub(super) async fn must(&mut self, kind: &str, target: &str, fields: Value) -> Value {
-        // A busy node asks its viewers to try again.
-        let answer = until(kind, async || {
+    /// A busy node asks its viewers to try again.
+    async fn insists(&mut self, kind: &str, target: &str, fields: &Value) -> Value {
+        until(kind, async || {
             Some(self.ask(kind, target, fields.clone()).await).filter(|answer| answer["code"] != "unavailable")
         })
-        .await;
+        .await
+    }
+
+    pub(super) async fn must(&mut self, kind: &str, target: &str, fields: Value) -> Value {
+        let answer = self.insists(kind, target, &fields).await;
         assert_ne!(answer["type"], "error", "{kind} {target} {fields}: {answer}");
         answer
     }
 
     pub(super) async fn is_refused(&mut self, kind: &str, target: &str, fields: Value, code: &str) -> Value {
-        let answer = self.ask(kind, target, fields.clone()).await;
+        let answer = match code {
+            "unavailable" => self.ask(kind, target, fields.clone()).await,
+            _ => self.insists(kind, target, &fields).await,
+        };
         assert_eq!(answer["code"], code, "{kind} {target} {fields}: {answer}");
         answer
     }
