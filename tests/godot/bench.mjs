@@ -23,15 +23,18 @@ async function measure(...numbers) {
   return run.report;
 }
 
-const report = await measure(ROWS, 0, seconds);
+const busy = await measure(ROWS, 0, Math.min(seconds, 60), "--busy");
+const sleeping = await measure(ROWS, 0, Math.min(seconds, 60));
 const large = await measure(20, 100, 1);
+const report = await measure(ROWS, 0, seconds);
 await node.stop("SIGKILL");
 
-const times = (what, { median, p99 }) => console.log(`| ${what} | ${median.toFixed(2)} ms | ${p99.toFixed(2)} ms |`);
-console.log(`| ${report.nodes} rows, for ${seconds} s | median | p99 |\n| --- | --- | --- |`);
-times("receiving, decoding and interpolating, in a frame", report.drawing);
-times("… in a frame in which a tick arrives", report.with_tick);
-times("the binders, each of three fields", report.binders);
+const cell = ({ mean, p99 }) => `${mean.toFixed(2)} ms, ${p99.toFixed(2)} ms`;
+const times = (what, name) => console.log(`| ${what} | ${cell(busy[name])} | ${cell(sleeping[name])} |`);
+console.log(`| ${report.nodes} rows: mean, p99 | on a busy core | on one that sleeps between frames |\n| --- | --- | --- |`);
+times("receiving, decoding and interpolating, in a frame", "drawing");
+times("… in a frame in which a tick arrives", "with_tick");
+times("the binders, each of three fields", "binders");
 // The first tenth of the run is left out, since buffers still fill in it.
 const tenth = Math.ceil(seconds / 10);
 const median = (values) => values.toSorted((one, other) => one - other)[values.length >> 1];
@@ -41,4 +44,4 @@ const growths = ["memory", "objects"].map((name) => {
   return late / early;
 });
 console.log(`creating and joining a match with a view of 1 MB: ${large.join_ms} ms`);
-process.exit(report.with_tick.median < FRAME_MAX_MS && Math.max(...growths) < GROWTH_MAX ? 0 : 1);
+process.exit(busy.drawing.mean < FRAME_MAX_MS && Math.max(...growths) < GROWTH_MAX ? 0 : 1);

@@ -1,7 +1,8 @@
 extends SceneTree
 ## Plays crowd.ts with a spawner and binders, and reports the time of each frame, memory, and lag compensation.
 ##
-## Arguments: the numbers of birds, of pages of 10,000 bytes, and of seconds.
+## Arguments: the numbers of birds, of pages of 10,000 bytes, and of seconds. With `--busy` the core does not rest
+## between frames, as in a game that draws.
 
 var _client := RookeryClient.new()
 var _spawner := RookerySpawner.new()
@@ -63,11 +64,20 @@ func _add_nodes() -> void:
 	root.add_child(_spawner)
 	for at in 3:
 		root.add_child(Probe.new([-2000, -150, 0][at], _mark.bind(at)))
+	if "--busy" in OS.get_cmdline_user_args():
+		Engine.max_fps = 0
+		OS.low_processor_usage_mode_sleep_usec = 0
+		root.add_child(Probe.new(1, _fill_frame))
 	_world.changed.connect(func() -> void: _has_tick = true)
 
 
 func _mark(at: int) -> void:
 	_marks[at] = Time.get_ticks_usec()
+
+
+func _fill_frame() -> void:
+	while Time.get_ticks_usec() < _marks[0] + 16_667:
+		pass
 
 
 # All is allocated at the start, so that the measuring does not look like growth.
@@ -91,7 +101,7 @@ func _measure(seconds: int) -> Dictionary:
 		_aim(worst)
 	var report := {"memory": memory, "objects": objects, "aim": worst, "nodes": _spawner._spawned.size()}
 	for name: String in histograms:
-		report[name] = {"median": _quantile(histograms[name], 0.5), "p99": _quantile(histograms[name], 0.99)}
+		report[name] = {"mean": _mean(histograms[name]), "p99": _quantile(histograms[name], 0.99)}
 	return report
 
 
@@ -116,6 +126,15 @@ func _zeros(count: int) -> PackedInt64Array:
 # A bucket has 10 microseconds.
 func _count(histogram: PackedInt64Array, microseconds: int) -> void:
 	histogram[clampi(roundi(microseconds / 10.0), 0, histogram.size() - 1)] += 1
+
+
+func _mean(histogram: PackedInt64Array) -> float:
+	var count := 0
+	var sum := 0
+	for bucket in histogram.size():
+		count += histogram[bucket]
+		sum += histogram[bucket] * bucket
+	return sum / 100.0 / count
 
 
 func _quantile(histogram: PackedInt64Array, share: float) -> float:

@@ -172,18 +172,18 @@ func _move(table: _Table, rows: Array, changes: _Changes) -> void:
 	var still_before := floori(time - 1.5 * _tick_ms - 0.001)
 	# By the time of their last change: the entities and their words. Nearly all are in one group.
 	var groups := {}
-	var group_time := still_before - 1
+	var group_time := -1
 	var entities: Array
 	var words: Array
 	for row: Variant in rows:
 		var entity: Variant = row.entity
 		if not entity:
 			continue
-		var since := maxi(entity.changed_at, still_before)
+		var changed_at: int = entity.changed_at
 		entity.changed_at = time
-		if since != group_time:
-			group_time = since
-			var group: Array = groups.get_or_add(since, [[], []])
+		if changed_at != group_time:
+			group_time = changed_at
+			var group: Array = groups.get_or_add(maxi(changed_at, still_before), [[], []])
 			entities = group[0]
 			words = group[1]
 		entities.append(entity)

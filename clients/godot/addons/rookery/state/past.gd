@@ -57,6 +57,8 @@ func reach(time: float) -> void:
 
 ## Makes the tree show a match time that is no earlier than the last one.
 func show(time: float, tick_ms: float) -> void:
+	if _frames.size() > 1 and _frames[0].time <= time and time < _frames[1].time:
+		_drop_continued(_frames[0], _frames[1], tick_ms)
 	reach(time)
 	var blends := {}
 	for frame in _frames:
@@ -67,6 +69,17 @@ func show(time: float, tick_ms: float) -> void:
 				blends[updates] = _blends[updates] if _blends.has(updates) else _Blend.new(updates)
 				_blend(updates, blends[updates], (time - updates.begin) / (frame.time - updates.begin))
 	_blends = blends
+
+
+# Rows that move on at once need not get the values of the frame that is reached: blending writes over all of them.
+static func _drop_continued(frame: _Changes, next: _Changes, tick_ms: float) -> void:
+	if next.time - frame.time > 1.5 * tick_ms:
+		return
+	for later in next.updates:
+		if later.begin == frame.time and later.table.parent >= 0:
+			var differs := func(one: _Changes._Updates) -> bool:
+				return one.fields != later.fields or one.entities != later.entities
+			frame.updates = frame.updates.filter(differs)
 
 
 func _blend(updates: _Changes._Updates, blend: _Blend, part: float) -> void:
