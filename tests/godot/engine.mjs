@@ -15,6 +15,10 @@ export const WAIT_MS = 60_000;
 const HERE = fileURLToPath(new URL(".", import.meta.url));
 const COMPLAINT = /^(SCRIPT ERROR|ERROR|WARNING)|[Ll]eaked|still in use/;
 const counts = { passed: 0, failed: 0 };
+const children = [];
+process.on("exit", () => {
+  for (const child of children) child.kill("SIGKILL");
+});
 
 /**
  * @param {string} sentence
@@ -53,7 +57,7 @@ export class Instance {
     this.orders = orders;
     this.child = spawn(program, words, { env: { ...env, ROOKERY_TEST_ORDERS: orders }, stdio: ["ignore", "pipe", "pipe"] });
     this.ended = once(this.child, "close");
-    process.on("exit", () => this.child.kill("SIGKILL"));
+    children.push(this.child);
     for (const input of [this.child.stdout, this.child.stderr]) {
       createInterface({ input }).on("line", (line) => {
         if (line.startsWith("report ")) this.report = JSON.parse(line.slice(7));

@@ -23,8 +23,10 @@ var parents := []
 
 var _is_stopped := false
 # Only the rows below the row with these keys are told of.
+@warning_ignore("unused_private_class_variable")
 var _within := []
 # What the shown rows were in the drawing before.
+@warning_ignore("unused_private_class_variable")
 var _known: RefCounted
 
 
