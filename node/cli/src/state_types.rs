@@ -11,7 +11,7 @@ use rookery_tools::console::say;
 use rookery_tools::godot;
 use rookery_tools::operator::{OpsOptions, segment};
 use rookery_tools::script::{self, Script, types};
-use rookery_tools::state_types::{ClassName, Language, Namespace, Naming, Schemas, source};
+use rookery_tools::state_types::{ClassName, Language, Namespace, Naming, Schemas, source_of};
 use serde_json::Value;
 
 #[derive(Debug, clap::Args)]
@@ -149,7 +149,7 @@ impl StateTypes {
                 namespace: self.namespace.clone(),
                 class: self.class.clone().or_else(|| godot::class_in(&file)),
             };
-            let source = source(schemas, language, &naming);
+            let source = source_of(schemas, language, &naming);
             match language {
                 Language::Gdscript => godot::write_classes(&file, &source)?,
                 Language::Ts | Language::Rust | Language::Csharp => script::write(&file, source)?,

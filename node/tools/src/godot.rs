@@ -8,7 +8,7 @@ use anyhow::ensure;
 use rookery_runtime::wasm::Manifest;
 
 use crate::script::write;
-use crate::state_types::{ClassName, HEAD, Language, Naming, Schemas, source};
+use crate::state_types::{ClassName, HEAD, Language, Naming, Schemas, source_of};
 
 pub const DIR: &str = "godot";
 pub const ADD_ON_DIR: &str = "addons/rookery";
@@ -41,7 +41,7 @@ pub fn keep_current(root: &Path, manifest: &Manifest) -> anyhow::Result<Option<P
         class: class_in(&file),
         ..Naming::default()
     };
-    write_classes(&file, &source(&schemas, Language::Gdscript, &naming))?;
+    write_classes(&file, &source_of(&schemas, Language::Gdscript, &naming))?;
     Ok(Some(file))
 }
 

@@ -76,8 +76,18 @@ pub struct Naming {
     pub class: Option<ClassName>,
 }
 
+/// Returns what [`source_of`] does for a module without a schema of inputs. Released programs call it.
+pub fn source(schema: &Schema, language: Language, namespace: Option<&Namespace>) -> String {
+    let (state, namespace) = (schema.clone(), namespace.cloned());
+    source_of(
+        &Schemas { state, inputs: None },
+        language,
+        &Naming { namespace, class: None },
+    )
+}
+
 /// Returns a file with the type `State`, as clients see it, and the types in it.
-pub fn source(schemas: &Schemas, language: Language, naming: &Naming) -> String {
+pub fn source_of(schemas: &Schemas, language: Language, naming: &Naming) -> String {
     let schema = &schemas.state;
     let mut types = Types {
         sets: sets_of(schema),
@@ -241,7 +251,7 @@ mod tests {
         for language in [Language::Ts, Language::Rust] {
             check_golden(
                 &format!("{GOLDEN}.{}", language.extension()),
-                &source(&schema, language, &Naming::default()),
+                &source(&schema.state, language, None),
             );
         }
     }
@@ -253,7 +263,7 @@ mod tests {
         for (schema, name) in [("odd", "Odd"), ("clashes", "Clashes")] {
             let schema = std::fs::read_to_string(format!("{root}/tests/state_types/{schema}.json")).unwrap();
             let namespace = format!("Rookery.Tests.Generated.{name}").parse().ok();
-            let source = source(
+            let source = source_of(
                 &without_inputs(&schema),
                 Language::Csharp,
                 &Naming { namespace, class: None },
@@ -281,7 +291,7 @@ mod tests {
                 namespace: None,
                 class: Some(class),
             };
-            check_golden(&file, &source(&schemas, Language::Gdscript, &naming));
+            check_golden(&file, &source_of(&schemas, Language::Gdscript, &naming));
         }
     }
 
@@ -301,7 +311,7 @@ mod tests {
             (Language::Rust, "BTreeMap<i32, bool>"),
             (Language::Csharp, "StateMap<int, bool>"),
         ] {
-            let source = source(&schema, language, &Naming::default());
+            let source = source_of(&schema, language, &Naming::default());
             assert!(source.contains(expected), "{source}");
         }
     }
