@@ -106,7 +106,9 @@ namespace Rookery.State
                 paced.Pace = (Math.Clamp(reader.Varint(), 250, 2000) / 1000.0, paced.Copy.Time + PaceHoldsMs);
             }
             // With an offer of a later version, inputs stay JSON.
-            if (kind == OfferKind && reader.Left > 8 && frame.Span[(int)(reader.At / 8) + 1] == '[' && channels.TryGetValue(number, out var offered))
+            // Mono cannot index a ReadOnlySpan.
+            var isOffer = kind == OfferKind && reader.Left > 8 && frame.Slice((int)(reader.At / 8) + 1, 1).ToArray()[0] == '[';
+            if (isOffer && channels.TryGetValue(number, out var offered))
             {
                 var offer = reader.Bits(8);
                 offered.Packer = new Packer(number, offer, Json.Parse(Encoding.UTF8.GetString(frame.Span.Slice((int)(reader.At / 8)))));
