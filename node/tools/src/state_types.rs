@@ -50,7 +50,7 @@ impl Language {
     }
 }
 
-/// What a module declares of its state and its inputs. Only GDScript has types of inputs.
+/// The schemas of a module's synced state and of its inputs. Only GDScript gets types for the inputs.
 #[derive(Debug)]
 pub struct Schemas {
     pub state: Schema,
@@ -67,12 +67,12 @@ impl Schemas {
     }
 }
 
-/// The names that an author may choose.
+/// The namespace or class name under which generated types are declared.
 #[derive(Debug, Clone, Default)]
 pub struct Naming {
-    /// For C#.
+    /// The namespace of the types in C#.
     pub namespace: Option<Namespace>,
-    /// For GDScript.
+    /// The global class of the types in GDScript.
     pub class: Option<ClassName>,
 }
 
