@@ -112,6 +112,15 @@ func test_a_list_keeps_an_absent_value_at_its_end() -> void:
 		check_equal(_stage.state, {"a": items})
 
 
+func test_a_row_that_stops_beside_one_that_moves_on_is_drawn_at_its_last_place() -> void:
+	for tick in range(1, 12):
+		for picture in 2:
+			_stage.draw()
+			_stage.now += 25.0
+		_stage.hear(Frames.view(1000 + 50 * tick, 0, 1, {1: [8 * mini(tick, 4), 9, []], 2: [50 + tick, 9, []]}))
+	check_equal(_stage.draw().cars[1].x, 32)
+
+
 func test_a_text_keeps_its_byte_order_mark_and_what_follows_a_nul() -> void:
 	var text := Reader.text_of("efbbbf6100c3a4".hex_decode())
 	check_equal(Array(text.to_utf32_buffer().to_int32_array()), [0xFEFF, 0x61, 0xFFFD, 0xE4])
