@@ -39,8 +39,12 @@ pub(super) enum Claim {
     Replaced,
 }
 
-/// When the client of a join asked, in the time of this room.
+/// When the client of a join asked, in the time of this room. A connection that follows a transfer asked for a seat
+/// in an earlier match, so every join of this one is newer.
 pub(super) fn asked_ms(now_ms: u64, request: &JoinRequest) -> u64 {
+    if request.is_following {
+        return 0;
+    }
     now_ms.saturating_sub(request.asked.map_or(0, |asked| asked.ago_ms))
 }
 

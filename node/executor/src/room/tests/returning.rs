@@ -75,6 +75,32 @@ fn a_slow_copy_of_a_refused_join_does_not_take_the_seat_from_the_newer_connectio
     assert_ne!(ask(1_100, older, 2, 1, Some(1)), holder, "its next join is the newest");
 }
 
+#[test]
+fn a_join_wins_over_a_connection_that_follows_a_transfer_in_whichever_order_they_arrive() {
+    for position in 0..=2 {
+        let mut room = room_of(fragile());
+        let seat = join(&mut room, "a", 1);
+        // Another tab asks at 1,000. Its join is contested, and its gateway confirms it.
+        let mut arrivals = vec![("b", 2, None), ("b", 2, Some(1))];
+        arrivals.insert(position, ("a", 1, None));
+        for (now_ms, (from, session, over)) in (1_000..).zip(arrivals) {
+            let is_following = from == "a";
+            let ago_ms = if is_following { 0 } else { now_ms - 1_000 };
+            let request = JoinRequest {
+                req: 7,
+                attachment: attachment(session, from),
+                is_following,
+                asked: Some(Asked { ago_ms, over }),
+                ..join_request(from, 1)
+            };
+            say(&mut room, now_ms, from, UpBody::Join(Box::new(request)));
+            frames(&mut room);
+        }
+        let holder = room.game().part().seat(seat).unwrap().attachment.clone().unwrap();
+        assert_eq!(holder.session, SessionId::from_u128(2), "follower at {position}");
+    }
+}
+
 /// Has a player of the gateway `a` come back. Returns whether they continue without a reset, and whether the logic was asked for a view.
 fn come_back(room: &mut Room, now_ms: u64, who: u64, seq: u64) -> (bool, bool) {
     let request = JoinRequest {
