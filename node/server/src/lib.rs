@@ -11,6 +11,7 @@ mod database;
 mod facts;
 mod figures;
 mod gateway;
+mod hold;
 mod mesh;
 mod namesake;
 mod open_files;
@@ -34,6 +35,7 @@ use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+pub use self::hold::PlayerHold;
 use self::parts::Parts;
 use self::peer_handler::PeerHandler;
 pub use self::registration::NameTaken;
@@ -354,11 +356,11 @@ impl Node {
             routes = routes.merge(rookery_admin::pages::console::link("/dev/console", addresses.ops));
         }
         routes = routes.merge(page);
-        node.supervise(
-            &fault,
-            "the client listener",
-            host.serve(client, routes, settings, node.stopping.clone()),
-        );
+        let (own_config, stopping) = (Arc::clone(&config), node.stopping.clone());
+        node.supervise(&fault, "the client listener", async move {
+            stopping.run_until_cancelled(hold::released(&own_config)).await;
+            host.serve(client, routes, settings, stopping).await
+        });
 
         let join = node.become_ready(&cluster, &config);
         tokio::select! {

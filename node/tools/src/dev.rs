@@ -25,7 +25,7 @@ use anyhow::{Context, bail};
 use rookery_admin::ops::view::Published;
 use rookery_config::Config;
 use rookery_runtime::wasm::{Engine, EngineConfig, Report};
-use rookery_server::{Addresses, Orders};
+use rookery_server::{Addresses, Orders, PlayerHold};
 use tokio::sync::oneshot;
 
 use crate::console::{ready_line, say};
@@ -59,11 +59,12 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
     let (send_ready, is_ready) = oneshot::channel();
     let watched = Watched::new(module);
     let publisher = Publisher::new(&config, watched.folder())?;
+    let hold = PlayerHold::new(&config.node.data_dir).context("cannot write the data directory")?;
     let ready = |addresses: &Addresses| drop(send_ready.send(addresses.clone()));
     let mut node = std::pin::pin!(rookery_server::run(config, ready, orders.clone()));
     let ended = tokio::select! {
         ended = &mut node => return ended.map_err(hint).and_then(|()| bail!("the node ended by itself")),
-        ended = play(publisher, watched, watch, is_ready) => ended,
+        ended = play(publisher, watched, watch, is_ready, hold) => ended,
         _ = stop.next() => Ok(()),
     };
     orders.end.cancel();
@@ -89,6 +90,7 @@ async fn play(
     mut watched: Watched,
     watch: bool,
     is_ready: oneshot::Receiver<Addresses>,
+    hold: PlayerHold,
 ) -> anyhow::Result<()> {
     let Ok(addresses) = is_ready.await else {
         return std::future::pending().await;
@@ -99,6 +101,7 @@ async fn play(
     if !tokio::task::spawn_blocking(move || first.publish(&component)).await?? {
         bail!("the component would be refused or fail its first player: see the errors above");
     }
+    drop(hold);
     say(ready_line(&addresses));
     say(format!("open http://{client}/dev"));
     say(format!("console http://{}/console/", addresses.ops));

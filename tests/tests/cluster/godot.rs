@@ -1,6 +1,8 @@
-//! The classes of a game's Godot project follow its module. `scripts/checks/godot` runs them in the engine.
+//! `rookery dev` beside a game in Godot. `scripts/checks/godot` runs the engine itself.
 
-use rookery_tests::harness::{eventually, rookery_binary};
+use std::time::Duration;
+
+use rookery_tests::harness::{bundled, eventually, free_ports, rookery_binary, until_within};
 use tokio::process::Command;
 
 use super::trouble::Dev;
@@ -53,4 +55,26 @@ async fn dev_keeps_the_classes_of_a_godot_project_current_and_replaces_no_other_
     save("match.ts", SCRIPT);
     dev.says("was not written by `rookery sdk`").await;
     assert_eq!(read(classes), "extends Node\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_player_who_connects_while_dev_starts_finds_the_module() {
+    for (file, content, name) in [
+        ("match.ts", SCRIPT.as_bytes(), "race"),
+        ("echo.wasm", bundled("echo"), "echo"),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join(file), content).unwrap();
+        let port = free_ports(5)[0];
+        let _dev = Dev::start_at(dir.path(), file, port);
+        let (url, request) = (format!("ws://127.0.0.1:{port}"), format!("match.quick module={name}"));
+        let said = until_within(Duration::from_secs(120), "a session opens", async || {
+            let mut call = Command::new(rookery_binary());
+            call.args(["call", "--within", "60s", "--url", &url, &request]);
+            let said = String::from_utf8(call.output().await.unwrap().stdout).unwrap();
+            said.contains("session.opened").then_some(said)
+        })
+        .await;
+        assert!(said.contains("match.joined"), "{file}: {said}");
+    }
 }

@@ -93,9 +93,13 @@ pub(super) struct Dev {
 
 impl Dev {
     pub(super) fn start(dir: &Path) -> Self {
+        Self::start_at(dir, ".", 0)
+    }
+
+    pub(super) fn start_at(dir: &Path, module: &str, port: u16) -> Self {
         let mut command = Command::new(rookery_binary());
         command
-            .args(["dev", "--port", "0", "--no-open"])
+            .args(["dev", module, "--port", &port.to_string(), "--no-open"])
             .current_dir(dir)
             .env("TMPDIR", dir);
         let mut process = command.stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use rookery_admin::pages::frame::PROJECT_PAGE;
 use rookery_base::log::LogFormat;
 use rookery_config::{Config, Sources};
+use rookery_server::PlayerHold;
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -44,6 +45,7 @@ pub(super) struct Nodes {
     reports: mpsc::Sender<Report>,
     /// With whether each is ready.
     running: Mutex<BTreeMap<u16, (NodeProcess, bool)>>,
+    holds: Mutex<Vec<PlayerHold>>,
     directory: TempDir,
 }
 
@@ -73,12 +75,20 @@ impl Nodes {
             },
             reports,
             running: Mutex::default(),
+            holds: Mutex::default(),
             directory,
         };
         for index in 0..nodes.ports.len() as u16 {
+            let hold = PlayerHold::new(&nodes.directory.path().join(process::name(index)))?;
+            nodes.holds.lock().push(hold);
             nodes.start_one(index)?;
         }
         Ok((nodes, inbox))
+    }
+
+    /// Players who connect before this call wait.
+    pub(super) fn admit_players(&self) {
+        self.holds.lock().clear();
     }
 
     fn environment(&self, index: u16) -> Vec<(&'static str, String)> {

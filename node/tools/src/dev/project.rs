@@ -124,6 +124,7 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
         if is_published && !nodes.wait_for_worlds().await? {
             say(OFFLINE);
         }
+        nodes.admit_players();
         let Ports { client, peer, ops } = nodes.ports[0];
         say(format!(
             "rookery ready node=node-1 client=127.0.0.1:{client} peer=127.0.0.1:{peer} ops=127.0.0.1:{ops}"
