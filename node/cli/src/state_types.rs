@@ -56,8 +56,9 @@ impl StateTypes {
 
     /// Writes the types of the published module, or else of the crate, project, script or component at `given`.
     pub(super) fn write(&self, given: &Path) -> anyhow::Result<()> {
-        let files = self.files(folder_of(given))?;
-        let (schemas, origin) = match &self.module {
+        // Wrong options are refused before the module is built or fetched.
+        let files = self.files(folder_of(given), "")?;
+        let (schemas, origin, name) = match &self.module {
             Some(module) => {
                 let with_inputs = files.iter().any(|(_, language)| *language == Language::Gdscript);
                 let (client, path) = (self.ops.client()?, format!("/v1/modules/{}/schema", segment(module)));
@@ -67,7 +68,8 @@ impl StateTypes {
                 let inputs = inputs
                     .transpose()?
                     .and_then(|inputs| InputSchema::parse(&inputs.to_string()).ok());
-                (Schemas { state, inputs }, module.clone())
+                let name = module.split_once('@').map_or(module.as_str(), |(name, _)| name);
+                (Schemas { state, inputs }, module.clone(), name.to_owned())
             }
             None => {
                 let file = match given.is_dir() && Script::at(given).is_none() {
@@ -75,13 +77,12 @@ impl StateTypes {
                     false => given.to_owned(),
                 };
                 let origin = file.display().to_string();
-                (
-                    Schemas::of(&manifest_of(&file)?)?.with_context(|| format!("{origin} has no synced state"))?,
-                    origin,
-                )
+                let manifest = manifest_of(&file)?;
+                let schemas = Schemas::of(&manifest)?.with_context(|| format!("{origin} has no synced state"))?;
+                (schemas, origin, manifest.name)
             }
         };
-        self.write_files(&schemas, &origin, files)
+        self.write_files(&schemas, &origin, folder_of(given), &name)
     }
 
     /// The folder of the game at `given`, if GDScript goes to its default place there.
@@ -98,7 +99,7 @@ impl StateTypes {
         let Ok(Some(schemas)) = Schemas::of(&manifest) else {
             return Ok(());
         };
-        self.write_files(&schemas, &file.display().to_string(), self.files(dir)?)?;
+        self.write_files(&schemas, &file.display().to_string(), dir, &manifest.name)?;
         renew_classes(dir, &manifest)
     }
 
@@ -108,12 +109,12 @@ impl StateTypes {
         self.lang.or(by_class)
     }
 
-    fn files(&self, dir: &Path) -> Result<Vec<(PathBuf, Language)>, NoLanguage> {
+    fn files(&self, dir: &Path, module: &str) -> Result<Vec<(PathBuf, Language)>, NoLanguage> {
         let file = |language: Language| {
             let file = match godot::project_in(dir).filter(|_| language == Language::Gdscript) {
                 Some(project) => match &self.class {
                     Some(class) => project.join(class.file()),
-                    None => godot::classes_in(&project),
+                    None => godot::classes_in(&project, module),
                 },
                 None => dir.join(types::DIR).join("state").with_extension(language.extension()),
             };
@@ -143,15 +144,15 @@ impl StateTypes {
         Ok(files)
     }
 
-    fn write_files(&self, schemas: &Schemas, origin: &str, files: Vec<(PathBuf, Language)>) -> anyhow::Result<()> {
-        for (file, language) in files {
+    fn write_files(&self, schemas: &Schemas, origin: &str, dir: &Path, module: &str) -> anyhow::Result<()> {
+        for (file, language) in self.files(dir, module)? {
             let naming = Naming {
                 namespace: self.namespace.clone(),
                 class: self.class.clone().or_else(|| godot::class_in(&file)),
             };
             let source = source_of(schemas, language, &naming);
             match language {
-                Language::Gdscript => godot::write_classes(&file, &source)?,
+                Language::Gdscript => godot::write_classes(&file, module, &source)?,
                 Language::Ts | Language::Rust | Language::Csharp => script::write(&file, source)?,
             }
             if !self.ops.json {
@@ -245,7 +246,7 @@ mod tests {
         ] {
             let outcome = match Line::try_parse_from(["sdk"].into_iter().chain(line.split_whitespace())) {
                 Ok(Line { types }) => types
-                    .files(Path::new(""))
+                    .files(Path::new(""), "race")
                     .map_or_else(|error| error.to_string(), |files| format!("{files:?}")),
                 Err(error) => error.to_string(),
             };

@@ -13,6 +13,9 @@ use crate::state_types::{ClassName, HEAD, Language, Naming, Schemas, source_of};
 pub const DIR: &str = "godot";
 pub const ADD_ON_DIR: &str = "addons/rookery";
 
+/// Begins the line of a generated file that names its module.
+const MODULE: &str = "# Module: ";
+
 /// Returns the folder of a game's Godot project, if it has one.
 pub fn project_in(root: &Path) -> Option<PathBuf> {
     Some(root.join(DIR)).filter(|dir| dir.join("project.godot").is_file())
@@ -36,22 +39,24 @@ pub fn keep_current(root: &Path, manifest: &Manifest) -> anyhow::Result<Option<P
     let Some(schemas) = Schemas::of(manifest)? else {
         return Ok(None);
     };
-    let file = classes_in(&dir);
+    let file = classes_in(&dir, &manifest.name);
     let naming = Naming {
         class: class_in(&file),
         ..Naming::default()
     };
-    write_classes(&file, &source_of(&schemas, Language::Gdscript, &naming))?;
+    write_classes(&file, &manifest.name, &source_of(&schemas, Language::Gdscript, &naming))?;
     Ok(Some(file))
 }
 
-/// Returns the file of a project's classes: the only generated one in its folder, or else `game_state.gd`.
-pub fn classes_in(project: &Path) -> PathBuf {
+/// Returns the file of a module's classes: the only one in the project's folder that names the module, or else `game_state.gd`.
+pub fn classes_in(project: &Path, module: &str) -> PathBuf {
     let files = std::fs::read_dir(project).into_iter().flatten().flatten();
     let scripts = files
         .map(|entry| entry.path())
         .filter(|file| file.extension().is_some_and(|end| end == "gd"));
-    let generated: Vec<PathBuf> = scripts.filter(|file| is_generated(&text_of(file))).collect();
+    let is_own =
+        |text: String| is_generated(&text) && text.lines().any(|line| line.strip_prefix(MODULE) == Some(module));
+    let generated: Vec<PathBuf> = scripts.filter(|file| is_own(text_of(file))).collect();
     <[PathBuf; 1]>::try_from(generated).map_or_else(|_| project.join(ClassName::default().file()), |[only]| only)
 }
 
@@ -64,14 +69,14 @@ pub fn class_in(file: &Path) -> Option<ClassName> {
 }
 
 /// Writes generated classes, unless the file is somebody's own script.
-pub fn write_classes(file: &Path, source: &str) -> anyhow::Result<()> {
+pub fn write_classes(file: &Path, module: &str, source: &str) -> anyhow::Result<()> {
     let there = text_of(file);
     ensure!(
         there.trim().is_empty() || is_generated(&there),
         "{} was not written by `rookery sdk`, and stays as it is; give the classes another name with `rookery sdk --class NAME`",
         file.display()
     );
-    write(file, source)
+    write(file, source.replacen(HEAD, &format!("{HEAD}\n{MODULE}{module}"), 1))
 }
 
 fn text_of(file: &Path) -> String {

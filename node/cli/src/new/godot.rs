@@ -64,6 +64,9 @@ mod tests {
         crate::run(["rookery"].iter().chain(line).map(Into::into))
     }
 
+    const LOBBY: &str = "import { t } from 'rookery'; const State = t.struct({ open: t.int() });
+        export default class { static manifest = { name: 'lobby' }; static schema = State; state = State.create(); }";
+
     fn new_game() -> (tempfile::TempDir, PathBuf) {
         let dir = tempfile::tempdir().unwrap();
         let game = dir.path().join("laps");
@@ -109,6 +112,29 @@ mod tests {
     }
 
     #[test]
+    fn each_module_renews_only_its_own_classes() {
+        let (_dir, game) = new_game();
+        let sdk = |path: &Path, more: &[&str]| {
+            let line = [&["sdk", path.to_str().unwrap()][..], more].concat();
+            assert_eq!(run(&line), ExitCode::SUCCESS);
+        };
+        let (lobby, default) = (game.join("lobby.ts"), game.join("godot/game_state.gd"));
+        write(&lobby, LOBBY).unwrap();
+        std::fs::remove_file(&default).unwrap();
+        sdk(&lobby, &["--class", "LobbyState"]);
+        sdk(&game, &[]);
+        assert!(read(game.join("godot/lobby_state.gd")).contains("var open: int:"));
+
+        std::fs::remove_file(&default).unwrap();
+        sdk(&game, &["--class", "Race"]);
+        let state = read(game.join("shared/state.ts")).replace("wins:", "fuel: t.int(), wins:");
+        write(&game.join("shared/state.ts"), state).unwrap();
+        sdk(&game, &[]);
+        assert!(read(game.join("godot/race.gd")).contains("var fuel: int:"));
+        assert!(!default.exists());
+    }
+
+    #[test]
     fn sdk_renews_the_classes_and_a_missing_add_on_but_replaces_nothing_of_the_author() {
         let (_dir, game) = new_game();
         let sdk = |more: &[&str]| run(&[&["sdk", game.to_str().unwrap()][..], more].concat());
@@ -128,9 +154,7 @@ mod tests {
         assert!(renewed.contains("class_name Race\n") && renewed.contains("var top_speed: int:"));
 
         let lobby = game.join("lobby.ts");
-        let script = "import { t } from 'rookery'; const State = t.struct({ open: t.int() });
-            export default class { static manifest = { name: 'lobby' }; static schema = State; state = State.create(); }";
-        write(&lobby, script).unwrap();
+        write(&lobby, LOBBY).unwrap();
         assert_eq!(run(&["sdk", lobby.to_str().unwrap()]), ExitCode::SUCCESS);
         assert_eq!(read(classes.clone()), renewed, "another module keeps out of them");
 
