@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
+import { copyFileSync, cpSync, mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -17,6 +17,7 @@ import { Cluster, eventually, Node } from "../games/cluster.mjs";
 const here = fileURLToPath(new URL(".", import.meta.url));
 const [binary, filter] = [resolve(process.argv[2]), process.env.FILTER];
 const dir = mkdtempSync(join(tmpdir(), "rookery-godot-"));
+const [engine, project] = [process.env.GODOT ?? "godot", join(dir, "project")];
 const COMPLAINT = /^(SCRIPT ERROR|ERROR|WARNING)|Leaked instance|still in use/;
 const RUN_MS = 120_000;
 const PLAYER = /^[0-9a-z]{26}$/;
@@ -34,8 +35,8 @@ async function freePorts(count) {
 
 /** Starts a script of clients/godot/live. `lines` collects its output, and `hear` gets each line. */
 function godot(script, words, { env = {}, hear = () => {} } = {}) {
-  const options = ["--headless", "--verbose", "--path", join(here, "../../clients/godot"), "-s", `live/${script}.gd`, "--", ...words];
-  const child = spawn(process.env.GODOT ?? "godot", options, {
+  const options = ["--headless", "--verbose", "--path", project, "-s", `live/${script}.gd`, "--", ...words];
+  const child = spawn(engine, options, {
     env: { ...process.env, XDG_DATA_HOME: join(dir, "data"), ...env },
     timeout: RUN_MS,
   });
@@ -150,6 +151,9 @@ async function testOnCluster(down) {
 }
 
 try {
+  // The engine knows the add-on's classes only after an import.
+  cpSync(join(here, "../../clients/godot"), project, { recursive: true });
+  execFileSync(engine, ["--headless", "--path", project, "--import"], { stdio: "pipe", timeout: RUN_MS });
   const [down, ...securePorts] = await freePorts(4);
   await Promise.all([testInstances(securePorts), testOnCluster(down)]);
 } finally {
