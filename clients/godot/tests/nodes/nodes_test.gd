@@ -122,6 +122,31 @@ func test_nodes_begin_when_a_new_schema_brings_their_table() -> void:
 	check(spawner.node_of(1) != null, "the car has a scene")
 
 
+func test_tables_and_fields_are_found_in_other_spellings() -> void:
+	var schema := Frames.SCHEMA.duplicate(true)
+	schema.tables[1].path = ["raceCars"]
+	schema.tables[1].fields[1].path = ["hitPoints"]
+	_stage = Stage.new(Frames.MATCH_ID)
+	_stage.hear(Frames.schema(schema))
+	var flag := _pack(Marker2D.new(), [_binder("race_cars.flags", {"Colour": "z_index"})])
+	var parts: Array[Node] = [_binder("RaceCars", {"hit_points": "z_index"}), _spawner("Race Cars.Flags", flag)]
+	var spawner := _spawner("race_cars", _pack(Node2D.new(), parts))
+	var predictor := RookeryPredictor.new()
+	predictor.table = "race_cars"
+	_add(spawner)
+	_add(predictor)
+	await _tick({1: [0, 7, [3]], 2: [0, 9, [4]]})
+	check(predictor.prediction != null, "the predictor has begun")
+	var car := spawner.node_of(2)
+	check_equal([car.z_index, car.get_child_count(), car.get_child(2).z_index], [9, 3, 4])
+
+
+func test_a_spelling_that_fits_two_names_is_neither() -> void:
+	var known := PackedStringArray(["topSpeed", "top_speed"])
+	check_equal(RookeryFollower._Schemas.spelled("top_speed", known), "top_speed")
+	check_equal(RookeryFollower._Schemas.check("Top Speed", known, "field").size(), 1)
+
+
 func test_a_cleared_binding_is_saved() -> void:
 	var binder := _binder("cars", {"x": ""})
 	var saved := _pack(Node.new(), [binder]).get_state()

@@ -64,7 +64,7 @@ func _get(property: StringName) -> Variant:
 
 
 func _get_property_list() -> Array[Dictionary]:
-	var fields := _Schemas.fields(_Schemas.tables(), table) if Engine.is_editor_hint() else PackedStringArray()
+	var fields := _fields_in(_Schemas.tables()) if Engine.is_editor_hint() else PackedStringArray()
 	for field: String in _paths:
 		if field not in fields and (_paths[field] or not Engine.is_editor_hint()):
 			fields.append(field)
@@ -78,7 +78,7 @@ func _get_property_list() -> Array[Dictionary]:
 
 
 func _spawned_for(of: String, keys: Array, held: Dictionary, is_players: bool) -> void:
-	if table == of:
+	if _table() == of:
 		_is_held = true
 		row = held
 		key = keys[-1]
@@ -105,9 +105,9 @@ func _check_names(tables: Array[_Table]) -> PackedStringArray:
 		faults = _Schemas.check(table, _Schemas.names(tables, _fits), "map or list of structs")
 	if faults:
 		return faults
-	var fields := _Schemas.fields(tables, table)
+	var fields := _fields_in(tables)
 	for field: String in _paths:
-		if _paths[field] and field not in fields:
+		if _paths[field] and _Schemas.spelled(field, fields) not in fields:
 			var hint := "" if table else " For the rows of a map or list, set the table."
 			faults.append(_Schemas.check(field, fields, "field")[0] + hint)
 	return faults
@@ -115,11 +115,12 @@ func _check_names(tables: Array[_Table]) -> PackedStringArray:
 
 func _begin(_is_valid: bool) -> void:
 	_bindings.clear()
+	var fields := _fields_in(_world._mirror.layout.tables)
 	for field: String in _paths:
 		for path: String in _paths[field].split(",", false):
-			_bindings.append(_resolve(field, path))
+			_bindings.append(_resolve(_Schemas.spelled(field, fields), path))
 	_bindings = _bindings.filter(is_instance_valid)
-	var found := _world._mirror.layout.find(table)
+	var found := _world._mirror.layout.find(_table())
 	if not found:
 		return
 	_own_path = found.path
@@ -149,6 +150,10 @@ func _end() -> void:
 	_told = []
 	if not _is_held:
 		row = {}
+
+
+func _fields_in(tables: Array[_Table]) -> PackedStringArray:
+	return _Schemas.fields(tables, _table_in(tables))
 
 
 func _write() -> void:

@@ -107,6 +107,16 @@ func _follow_frame() -> void:
 	_work()
 
 
+# Returns `table` as these tables spell it.
+func _table_in(tables: Array[_Table]) -> String:
+	return _Schemas.spelled(table, _Schemas.names(tables, _fits))
+
+
+# Returns `table` as the match spells it.
+func _table() -> String:
+	return _table_in(_world._mirror.layout.tables)
+
+
 # A spawner has made the node's scene for a row. `_keys` are those of the rows above it, and its own.
 func _spawned_for(_of: String, _keys: Array, _row: Dictionary, _is_own: bool) -> void:
 	pass

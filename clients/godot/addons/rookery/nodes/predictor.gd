@@ -70,7 +70,7 @@ func _begin(is_valid: bool) -> void:
 	if is_valid and not prediction:
 		var node := controller if controller else get_parent()
 		_read_input = Callable(node, input_function)
-		prediction = _world.predict(table, Callable(node, step_function), inputs_per_second)
+		prediction = _world.predict(_table(), Callable(node, step_function), inputs_per_second)
 
 
 func _work() -> void:

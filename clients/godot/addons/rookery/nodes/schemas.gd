@@ -41,9 +41,21 @@ static func fields(all: Array[_Table], name: String) -> PackedStringArray:
 	return found
 
 
+## Returns the only one of `known` that is `name` but for letter case, spaces and underscores, or else `name`.
+static func spelled(name: String, known: PackedStringArray) -> String:
+	if name in known:
+		return name
+	var alike := Array(known).filter(func(other: String) -> bool: return _plain(other) == _plain(name))
+	return alike[0] if alike.size() == 1 else name
+
+
 ## Returns a warning unless `name` is one of `known`. `what` is a noun such as "field".
 static func check(name: String, known: PackedStringArray, what: String) -> PackedStringArray:
-	if name in known:
+	if spelled(name, known) in known:
 		return []
 	var choice := "The state has: %s." % ", ".join(known) if known else "The state has none."
 	return ['There is no %s "%s". %s' % [what, name, choice] if name else "Choose a %s. %s" % [what, choice]]
+
+
+static func _plain(name: String) -> String:
+	return name.to_lower().replace("_", "").replace(" ", "")

@@ -43,7 +43,7 @@ func node_of(key: Variant) -> Node:
 
 
 func _spawned_for(of: String, keys: Array, _row: Dictionary, _is_own: bool) -> void:
-	if table.begins_with(of + "."):
+	if _table().begins_with(of + "."):
 		_within = keys
 
 
@@ -62,7 +62,7 @@ func _check_names(tables: Array[_Table]) -> PackedStringArray:
 func _begin(is_valid: bool) -> void:
 	if is_valid and not _rows:
 		_seat = _world.seat
-		_rows = _world.shown_rows(table)
+		_rows = _world.shown_rows(_table())
 		_rows._within = _within
 		_rows.added.connect(_spawn)
 		_rows.removed.connect(_on_removed)
@@ -87,13 +87,14 @@ func _end() -> void:
 
 func _spawn(row: Dictionary, key: Variant) -> void:
 	var keys := _rows.parents + [key]
-	var top := _world._mirror.layout.find(table)
+	var of := _table()
+	var top := _world._mirror.layout.find(of)
 	var is_own: bool = top != null and top.key == "seat" and key == _world.seat
 	var node := (own_scene if is_own and own_scene else scene).instantiate()
 	var inners := node.find_children("*", "RookeryFollower", true, false)
 	for inner: RookeryFollower in inners:
 		inner.world = _world
-		inner._spawned_for(table, keys, row, is_own)
+		inner._spawned_for(of, keys, row, is_own)
 	_spawned[keys] = [node, row]
 	(container if container else get_parent()).add_child(node)
 	for inner: Variant in inners:
