@@ -72,7 +72,6 @@ var _is_binary := false
 ## The events whose signals are held back. `players` and `values` change with the signals, and the world at once.
 var _held: Array[Dictionary] = []
 var _is_held := true
-var _had_view := false
 var _end := {}
 ## The seat of which the game has been told.
 var _told_seat := 0
@@ -153,7 +152,7 @@ func _settle(outcome: Dictionary, settled: Callable) -> void:
 
 
 func _awaits_view() -> bool:
-	return (is_synced or _driver.receiver.has(id)) and not (_had_view or world.is_ready)
+	return (is_synced or _driver.receiver.has(id)) and not world.is_ready
 
 
 func _hold() -> void:
@@ -185,7 +184,6 @@ func _hear(event: Dictionary, is_told := true) -> void:
 			world._reset()
 		"over":
 			is_over = true
-			_had_view = world.is_ready
 			_end = {"why": event.why, "result": event.result}
 			world._close()
 			_finished.emit()

@@ -30,6 +30,40 @@ func test_a_row_moves_at_once_and_a_wrong_prediction_is_counted_and_fades() -> v
 	check_equal(_stage.draw().cars[1].x, 12, "the past is shown again")
 
 
+func test_a_view_shows_what_a_damaged_frame_had_changed_already() -> void:
+	_stage.draw()
+	var heard := []
+	_stage.field_changed.connect(func(_field: String, value: int, _before: int) -> void: heard.append(value))
+	# A step that adds 1 to `round`, and has two bytes too many.
+	var writer := Frames.Writer.new()
+	for number: int in [0, 50, 0]:
+		writer.varint(number)
+	writer.bits(1, 1)
+	for count: int in [0, 1, 0]:
+		writer.count(count)
+	writer.bits(3, 2)
+	writer.number(1)
+	for count in 9:
+		writer.count(0)
+	check(not _stage.hear(writer.bytes + PackedByteArray([0, 0])), "the step is refused")
+	_stage.hear(Frames.schema())
+	_stage.hear(Frames.view(1100, 0, 2, {1: [0, 9, []], 2: [50, 9, []]}))
+	_stage.now += 5000.0
+	check_equal([_stage.state["round"], _stage.draw()["round"], heard], [2, 2, [2]])
+
+
+func test_a_smooth_integer_at_rest_stays_an_integer_while_its_row_moves() -> void:
+	var schema := Frames.SCHEMA.duplicate(true)
+	schema.tables[1].fields[1]["smooth"] = true
+	_stage = Stage.new(Frames.MATCH_ID)
+	_stage.hear(Frames.schema(schema))
+	for tick in 7:
+		_stage.now = tick * 50.0
+		_stage.hear(Frames.view(1000 + tick * 50, 0, 1, {1: [tick, 9, []]}))
+		_stage.now += 20.0
+		check(is_same(_stage.draw().cars[1].hp, 9), "tick %d" % tick)
+
+
 func test_a_refused_input_is_taken_back_and_a_removed_row_makes_no_inputs() -> void:
 	var me := _stage.predict("cars", _drive)
 	_advance(me, 2, {"dx": 4})

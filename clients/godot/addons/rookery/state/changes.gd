@@ -14,7 +14,7 @@ var updates: Array[_Updates] = []
 
 
 class _Step:
-	## `DROP` removes a row together with its parent. `RESHAPE` moves it to another schema's table.
+	## `DROP` removes a row together with its parent. `RESHAPE` gives it all values anew, perhaps of another schema.
 	enum _Kind { ADD, RESHAPE, REMOVE, DROP }
 
 	var kind: _Kind

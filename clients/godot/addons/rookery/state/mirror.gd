@@ -18,7 +18,8 @@ var layout: _Layout
 
 var _copy: _Copy
 var _frames := 0
-var _tick_ms := 0.0
+## Whether a frame that was not read, such as a damaged one, has changed the words that entities share with the copy.
+var _has_missed := false
 ## By each entity, those below it by their tables' ids and their keys. In the entity they would make a cycle.
 var _below := {}
 
@@ -34,8 +35,8 @@ func read(copy: _Copy, is_another_match: bool, tick_ms: float) -> _Changes:
 	# A resume brings the same schema again, whose tables then stay the same objects.
 	if not layout or layout.text != copy.layout.text:
 		layout = copy.layout
+	_has_missed = _copy != null and _copy.frames > _frames + int(copy == _copy)
 	_copy = copy
-	_tick_ms = tick_ms
 	_frames = copy.frames
 	# A view has all rows anew, and most are still the same, so removals are decided last.
 	var missing := _forget(copy) if is_step else _forget_all()
@@ -57,7 +58,7 @@ func read(copy: _Copy, is_another_match: bool, tick_ms: float) -> _Changes:
 				whole.append(row)
 		for row: _Copy._Row in whole:
 			_compare(table, row, moved, edited, changes)
-		_move(table, moved, changes)
+		_move(table, moved, tick_ms, changes)
 		for index: int in edited:
 			_edit(table, table.fields[index], edited[index], changes)
 	changes.steps.assign(_removals(missing) + changes.steps)
@@ -148,7 +149,7 @@ func _compare(table: _Table, row: _Copy._Row, moved: Array, edited: Dictionary, 
 	var before := entity.values()
 	entity.words = row.words
 	entity.blobs = row.blobs
-	if entity.table != table:
+	if entity.table != table or _has_missed:
 		entity.table = table
 		entity.changed_at = changes.time
 		changes.steps.append(_Changes._Step.new(_Changes._Step._Kind.RESHAPE, entity))
@@ -167,9 +168,9 @@ func _compare(table: _Table, row: _Copy._Row, moved: Array, edited: Dictionary, 
 
 
 # Takes the smooth fields of changed rows. A row that stood still begins to move one tick before the frame.
-func _move(table: _Table, rows: Array, changes: _Changes) -> void:
+func _move(table: _Table, rows: Array, tick_ms: float, changes: _Changes) -> void:
 	var time := changes.time
-	var still_before := floori(time - 1.5 * _tick_ms - 0.001)
+	var still_before := floori(time - 1.5 * tick_ms - 0.001)
 	# By the time of their last change: the entities and their words. Nearly all are in one group.
 	var groups := {}
 	var group_time := -1
@@ -190,7 +191,7 @@ func _move(table: _Table, rows: Array, changes: _Changes) -> void:
 		words.append(row.words)
 	for since: int in groups if table.smooth else {}:
 		var updates := _Changes._Updates.new(table, table.smooth)
-		updates.begin = time - _tick_ms if since == still_before else float(since)
+		updates.begin = time - tick_ms if since == still_before else float(since)
 		updates.entities = groups[since][0]
 		for at in table.smooth.size():
 			var befores := PackedFloat64Array()

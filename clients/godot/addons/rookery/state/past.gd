@@ -4,6 +4,7 @@ extends RefCounted
 
 const _Changes := preload("changes.gd")
 const _Entity := preload("entity.gd")
+const _Field := preload("field.gd")
 const _StateTree := preload("tree.gd")
 
 ## While nothing is drawn, frames wait no longer than this beyond the two ticks. The clock is never so far behind.
@@ -89,7 +90,12 @@ func _blend(updates: _Changes._Updates, blend: _Blend, part: float) -> void:
 		var name := field.name
 		var froms := updates.befores[index]
 		var ways := blend.ways[index]
-		if name and field.mask < 0:
+		if field.type == _Field._Type.INT:
+			var values := []
+			for at in ways.size():
+				values.append(type_convert(froms[at] + ways[at] * part, TYPE_FLOAT if ways[at] else TYPE_INT))
+			tree.write(updates, structs, field, values)
+		elif name and field.mask < 0:
 			for at in ways.size():
 				structs[at][name] = froms[at] + ways[at] * part
 		elif name:

@@ -26,9 +26,6 @@ const MATCH_ID_LENGTH := 26
 const COMPACT_MAX := 990
 const ENDS := ["match.left", "match.ended", "match.failed", "match.lost", "match.kicked", "match.moved"]
 
-## Why the last frame was refused.
-var damage := ""
-
 ## The channels of the current connection, by their numbers.
 var _channels := {}
 ## The channel of the match that has ended last. Its join may be answered only after that.
@@ -68,8 +65,7 @@ func hear_frame(frame: PackedByteArray) -> bool:
 			_take_offer(channel, frame.slice(reader.at >> 3))
 		elif kind < SCHEMA:
 			_apply(channel, kind, reader)
-	damage = reader.damage
-	return damage.is_empty()
+	return reader.damage.is_empty()
 
 
 ## Returns whether a schema has arrived for the match.
