@@ -62,6 +62,37 @@ func test_a_guest_whom_the_server_has_forgotten_is_replaced() -> void:
 	check_equal([client.player_name, reported], ["Dan", ["account_replaced"]])
 
 
+func test_a_guest_whose_tokens_are_revoked_comes_back_with_their_name() -> void:
+	var client := await guest("Gil")
+	var player := client.player_id
+	var reasons := record(client.went_offline)
+	await client._identity.calls.post("logout", {"refresh_token": client._identity.account.refresh_token})
+	await eventually("the session ends", func() -> bool: return reasons.size() == 1)
+	succeeds(await client.sign_in_guest("Another"))
+	check_equal([client.player_id, client.player_name], [player, "Gil"])
+
+
+func test_a_second_sign_in_waits_for_a_session_that_reconnects() -> void:
+	var client := await guest()
+	var game_match := (await client.create("tally", {"private": true})).game_match
+	client._driver.feed({"type": "token", "token": "expired"})
+	client._driver.feed({"type": "fault", "error": "a test"})
+	succeeds(await client.sign_in_guest())
+	check_equal(client.link, RookeryClient.Link.ONLINE)
+	succeeds(await game_match.send({"add": 1}))
+
+
+func test_an_account_call_is_not_repeated_as_the_next_player() -> void:
+	var client := await guest()
+	var next := await guest()
+	client._identity.account["access_token"] = "expired"
+	var claimed := start(client.claim.bind("Hal", "a long password"))
+	await client._driver.waits.frame()
+	client._identity.account = next._identity.account
+	await eventually("the call returns", func() -> bool: return claimed.size() == 1)
+	fails(claimed[0], "aborted")
+
+
 func test_a_token_of_the_game_is_asked_for_again() -> void:
 	var owner_of_token := await guest()
 	var tokens := ["expired", owner_of_token._identity.account.access_token]
@@ -100,7 +131,9 @@ func test_tokens_go_only_to_the_server_that_gave_them() -> void:
 	client.url = urls[0]
 	succeeds(await client.sign_in_guest())
 	client.url = OS.get_environment("ROOKERY_TEST_DOWN")
+	var reasons := record(client.went_offline)
 	fails(await client.sign_in_guest(), "network")
+	check_equal(reasons.size(), 1, "the game hears that the session has ended")
 	fails(await client.claim("Eve", "a long password"), "offline")
 
 

@@ -394,7 +394,7 @@ func _hear_link(state: String, why: Dictionary) -> void:
 		_close_channels()
 	link_changed.emit(link)
 	# A sign-in as another player ends the session before, and brings the next.
-	if why and not (why.code == "offline" and _driver.sign_ins > 0):
+	if why and not (why.code == "offline" and _driver.link != "offline"):
 		went_offline.emit(RookeryResult._of("the session", _Refusal.as_error(why), "", [why.code]))
 
 

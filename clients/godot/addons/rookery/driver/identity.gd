@@ -66,12 +66,15 @@ func post(path: String, body: Dictionary) -> Dictionary:
 		pass
 	if account.is_empty():
 		return _Refusal.error("offline", "sign in first")
-	var own_calls := calls
+	var caller := [calls, account.player, _token_source]
 	var answer := await calls.post(path, body, account.access_token)
 	# With `provider` it is the provider's token that was refused.
 	if answer.get("code") != "unauthenticated" or answer.details.has("provider"):
 		return answer
-	answer = await _renew() if calls == own_calls else _Waits.aborted("the client has gone to another server")
+	if caller == [calls, account.get("player"), _token_source]:
+		answer = await _renew()
+	if caller != [calls, account.get("player"), _token_source]:
+		return _Waits.aborted("the player or the server has changed")
 	return answer if answer.type == "error" else await calls.post(path, body, account.access_token)
 
 
@@ -143,17 +146,21 @@ func _open(found: Dictionary) -> Dictionary:
 	var is_running := is_same_player and _driver.link != "offline" and _driver.session.link.places == calls.places
 	account = found.account
 	_token_source = source
-	if is_running:
+	var tried := _driver.attempts if is_running else 0
+	_may_replace = not is_running
+	if not is_running:
+		if _driver.link != "offline":
+			replacing.emit()
+		_driver.begin(calls.places, account.access_token)
+	elif found.get("is_new"):
+		# A stored token may be the one that the session is just renewing.
 		_driver.feed({"type": "token", "token": account.access_token})
-		return found
-	_may_replace = true
-	if _driver.link != "offline":
-		replacing.emit()
-	_driver.begin(calls.places, account.access_token)
 	while _driver.link == "retrying" and await _driver.waits.frame():
-		if _driver.link == "retrying" and _driver.attempts > calls.places.all().size() + _SPARE_ATTEMPTS:
+		if _driver.link == "retrying" and _driver.attempts - tried > calls.places.all().size() + _SPARE_ATTEMPTS:
 			var trust := ", and is its certificate trusted" if calls.places.current.begins_with("https") else ""
 			var silence := _AccountCalls.silence(calls.places.current, "is the server running%s?" % trust)
+			if is_running:
+				return silence
 			_driver.feed({"type": "signed_out", "refusal": silence})
 	_may_replace = false
 	if _driver.link == "online":
@@ -230,9 +237,9 @@ func _renew_session() -> void:
 	var answer := await _renew()
 	# A device gets its guest back, so no other player takes over the session.
 	var may_replace: bool = old.get("guest") is Dictionary and (_may_replace or old.guest.has("device"))
-	if answer.get("code") == "unauthenticated" and may_replace and is_same(old, account):
-		answer = await _make_guest(old.guest.merged({"name": _guest_name} if _guest_name else {}, true))
-		if answer.type != "error" and is_same(old, account):
+	if answer.get("code") == "unauthenticated" and may_replace and old == account:
+		answer = await _make_guest(old.guest.merged({"name": _guest_name} if _guest_name else {}))
+		if answer.type != "error" and old == account:
 			account = answer.account
 			store.write(account)
 			_report_replaced(old, account, "gone")
@@ -290,7 +297,8 @@ func _update(changed: Dictionary) -> void:
 
 
 func _hear_link(_state: String, why: Dictionary) -> void:
-	if why and why.details.get("reason") == "signed_out":
+	# The server also signs out for a refresh that is repeated late, and a guest has no other way back than the device.
+	if why and why.details.get("reason") == "signed_out" and not account.has("guest"):
 		store.swap(account, {})
 
 
