@@ -56,7 +56,7 @@ func test_a_guest_whom_the_server_has_forgotten_is_replaced() -> void:
 	succeeds(await client.sign_in_guest())
 	check_equal([client.player_id, reported], [player, []], "a guest outlasts a lost refresh token")
 	client.close()
-	store.write(store.read().merged(spent.merged({"guest": {}}), true))
+	store.write(store.read().merged(spent.merged({"guest": {"name": "Erased"}}), true))
 	succeeds(await client.sign_in_guest("Dan"))
 	check(client.player_id != player, "the player is another one")
 	check_equal([client.player_name, reported], ["Dan", ["account_replaced"]])
@@ -75,11 +75,22 @@ func test_a_guest_whose_tokens_are_revoked_comes_back_with_their_name() -> void:
 func test_a_second_sign_in_waits_for_a_session_that_reconnects() -> void:
 	var client := await guest()
 	var game_match := (await client.create("tally", {"private": true})).game_match
-	client._driver.feed({"type": "token", "token": "expired"})
 	client._driver.feed({"type": "fault", "error": "a test"})
 	succeeds(await client.sign_in_guest())
 	check_equal(client.link, RookeryClient.Link.ONLINE)
 	succeeds(await game_match.send({"add": 1}))
+
+
+func test_a_second_sign_in_brings_back_a_guest_whose_session_cannot_be_renewed() -> void:
+	var client := await guest()
+	var player := client.player_id
+	var store := client._identity.store
+	store.write(store.read().merged({"access_token": "expired", "refresh_token": "unknown"}, true))
+	client._driver.session.opened["resume_token"] = "expired"
+	client._driver.feed({"type": "token", "token": "expired"})
+	client._driver.feed({"type": "fault", "error": "a test"})
+	succeeds(await client.sign_in_guest())
+	check_equal([client.link, client.player_id], [RookeryClient.Link.ONLINE, player])
 
 
 func test_an_account_call_is_not_repeated_as_the_next_player() -> void:

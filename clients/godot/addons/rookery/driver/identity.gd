@@ -128,13 +128,13 @@ func _in_turn(find: Callable) -> Dictionary:
 		if found.type == "error":
 			outcome = found
 		elif closes == _closes:
-			outcome = await _open(found)
+			outcome = await _open(found, closes)
 		_has_turn = false
 	_driver.sign_ins -= 1
 	return outcome
 
 
-func _open(found: Dictionary) -> Dictionary:
+func _open(found: Dictionary, closes: int) -> Dictionary:
 	var source: Callable = found.get("source", Callable())
 	var is_same_player: bool = account.get("player") == found.account.player and source == _token_source
 	# The same function may give another player's token.
@@ -166,7 +166,12 @@ func _open(found: Dictionary) -> Dictionary:
 	if _driver.link == "online":
 		return found
 	# The game hears that the link is offline before the call returns.
-	return _Refusal.as_error(_driver.why_offline) if await _driver.waits.frame() else _Waits.aborted()
+	if not await _driver.waits.frame():
+		return _Waits.aborted()
+	# Only a new session may bring a guest back whose tokens are gone.
+	if is_running and closes == _closes and account.has("guest") and _driver.why_offline.code == "unauthenticated":
+		return await _open(found, closes)
+	return _Refusal.as_error(_driver.why_offline)
 
 
 func _find_guest(who: Dictionary) -> Dictionary:
@@ -192,6 +197,20 @@ func _make_guest(given: Dictionary) -> Dictionary:
 	if answer.type == "error":
 		return answer
 	return {"type": "answer", "is_new": true, "account": _account_of(answer, {"name": who.get("name"), "guest": who})}
+
+
+## The stored name is not sent, since it may be that of an erased player. Only a new guest gets the sign-in's name.
+func _recover_guest(old: Dictionary) -> Dictionary:
+	var who: Dictionary = old.guest.duplicate()
+	who.erase("name")
+	var found := await _make_guest(who)
+	if found.type == "error" or old != account:
+		return found
+	if found.account.player != old.player and _guest_name:
+		return await _make_guest(found.account.guest.merged({"name": _guest_name}))
+	if found.account.player == old.player and not found.account.name:
+		found.account.name = old.get("name")
+	return found
 
 
 func _find_remembered() -> Dictionary:
@@ -238,7 +257,7 @@ func _renew_session() -> void:
 	# A device gets its guest back, so no other player takes over the session.
 	var may_replace: bool = old.get("guest") is Dictionary and (_may_replace or old.guest.has("device"))
 	if answer.get("code") == "unauthenticated" and may_replace and old == account:
-		answer = await _make_guest(old.guest.merged({"name": _guest_name} if _guest_name else {}))
+		answer = await _recover_guest(old)
 		if answer.type != "error" and old == account:
 			account = answer.account
 			store.write(account)

@@ -87,7 +87,7 @@ func _end() -> void:
 
 func _spawn(row: Dictionary, key: Variant) -> void:
 	var keys := _rows.parents + [key]
-	var of := _table()
+	var of := _rows.table
 	var top := _world._mirror.layout.find(of)
 	var is_own: bool = top != null and top.key == "seat" and key == _world.seat
 	var node := (own_scene if is_own and own_scene else scene).instantiate()

@@ -128,7 +128,7 @@ func _update(updates: _Changes._Updates, structs: Array) -> void:
 			root_values[updates.fields[at].index] = updates.values[at][0]
 
 
-# The schema has changed: the row loses what the new one lacks, and gets its new collections.
+# The row gets all values anew. With another schema it loses what that lacks, and gets its new collections.
 func _reshape(slot: _Slot, table: _Table, values: Array) -> void:
 	var old := slot.table
 	slot.table = table

@@ -40,7 +40,7 @@ pub(super) enum Claim {
 }
 
 /// When the client of a join asked, in the time of this room. A connection that follows a transfer asked for a seat
-/// in an earlier match, so every join of this one is newer.
+/// in an earlier match, so every join of this one counts as newer.
 pub(super) fn asked_ms(now_ms: u64, request: &JoinRequest) -> u64 {
     if request.is_following {
         return 0;
