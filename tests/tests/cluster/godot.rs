@@ -67,7 +67,7 @@ async fn a_player_who_connects_while_dev_starts_finds_the_module() {
         std::fs::write(dir.path().join(file), content).unwrap();
         let port = free_ports(5)[0];
         let _dev = Dev::start_at(dir.path(), file, port);
-        let (url, request) = (format!("ws://127.0.0.1:{port}"), format!("match.quick module={name}"));
+        let (url, request) = (format!("ws://127.0.0.1:{port}"), format!("match.create module={name}"));
         let said = until_within(Duration::from_secs(120), "a session opens", async || {
             let mut call = Command::new(rookery_binary());
             call.args(["call", "--within", "60s", "--url", &url, &request]);
@@ -75,6 +75,6 @@ async fn a_player_who_connects_while_dev_starts_finds_the_module() {
             said.contains("session.opened").then_some(said)
         })
         .await;
-        assert!(said.contains("match.joined"), "{file}: {said}");
+        assert!(said.contains("match.created"), "{file}: {said}");
     }
 }
