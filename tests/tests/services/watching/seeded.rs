@@ -128,11 +128,11 @@ impl Story {
                 move_to(cluster, &room.id, DOOMED).await;
                 eventually("it has a backup", async || pair(cluster, 1, &room.id).await.0 == DOOMED).await;
                 self.play().await;
-                // A recording stays whole only if the events before the backup's snapshot are written.
                 let mut viewer = Person::new(&self.cluster, 1).await;
                 viewer.open_until(&self.room, self.seated[0].film.end()).await;
-                metric_becomes(&self.cluster, DOOMED, "rookery_recording_waiting_bytes", 0.0).await;
                 self.play().await;
+                // A recording stays whole only if the events before the backup's snapshot are written, and any tick may bring a snapshot.
+                metric_becomes(&self.cluster, DOOMED, "rookery_recording_waiting_bytes", 0.0).await;
                 self.cluster.node_mut(DOOMED).kill();
             }
         }
@@ -157,7 +157,8 @@ impl Story {
         let end = self.seated[0].film.end();
         viewer.open_ended(room).await;
         let opened = viewer.open_until(room, end).await;
-        assert_eq!(opened["partial"], false);
+        let (_, timeline) = self.cluster.ops(1).get(&format!("/v1/timelines/{}", room.id)).await;
+        assert_eq!(opened["partial"], false, "{}", timeline["gaps"]);
         let start = number(&opened["start"]);
         let [mut live, mut played, mut sought] = [(); 3].map(|()| Tally::default());
         for player in self.seated.iter().chain(&self.gone) {
