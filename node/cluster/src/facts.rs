@@ -8,6 +8,8 @@ use rookery_gossip::Member;
 use rookery_protocol::Digest;
 use rookery_protocol::peer::lineage::Position;
 
+/// The version of its binary, which [`Release::of`] reads.
+pub const VERSION: &str = "ver";
 /// How many matches the node owns, in steps of about a tenth.
 pub const LOAD: &str = "load";
 /// The node takes no new matches.
@@ -43,6 +45,35 @@ const MODULES_MAX: usize = 100;
 
 /// The names of modules that fit into one fact.
 const OUTDATED_MAX: usize = 15;
+
+/// A release of Rookery, as its major and minor version. Only neighbouring releases share a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Release(u16, u16);
+
+impl Release {
+    /// The release of this build.
+    pub const CURRENT: Self = Self(0, 5);
+    /// The oldest release that can be in a cluster with this build.
+    pub const PREVIOUS: Self = Self(0, 4);
+
+    /// The release of a version such as `0.4.2`.
+    pub fn parse(version: &str) -> Option<Self> {
+        let mut numbers = version.split('.').map(str::parse);
+        Some(Self(numbers.next()?.ok()?, numbers.next()?.ok()?))
+    }
+
+    /// The release that a member states. It counts as the previous one until its facts have arrived.
+    pub fn of(member: &Member) -> Self {
+        let stated = member.facts.get(VERSION).and_then(|version| Self::parse(version));
+        stated.unwrap_or(Self::PREVIOUS)
+    }
+}
+
+impl fmt::Display for Release {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}.0", self.0, self.1)
+    }
+}
 
 /// A node's spare memory, match slots and processor time: how much it could still take over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -178,4 +209,22 @@ pub fn outdated_on(member: &Member) -> impl Iterator<Item = &str> {
 
 fn short(digest: &Digest) -> String {
     digest.to_string()[..8].to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_current_release_is_that_of_the_package() {
+        assert_eq!(Release::parse(env!("CARGO_PKG_VERSION")), Some(Release::CURRENT));
+    }
+
+    #[test]
+    fn releases_are_ordered_by_their_numbers() {
+        let [old, new, major] = ["0.9.7", "0.10.0-rc.1", "1.0.0"].map(|version| Release::parse(version).unwrap());
+        assert!(old < new && new < major);
+        assert_eq!(new.to_string(), "0.10.0");
+        assert_eq!([Release::parse(""), Release::parse("4"), Release::parse("a.b")], [None; 3]);
+    }
 }
