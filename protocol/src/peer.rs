@@ -7,6 +7,9 @@
 //! Messages are MessagePack maps with the names of fields and variants, some of them shortened: these names are on the wire, and a changed one
 //! breaks a rolling upgrade. Fields and variants may be added, and unknown fields are skipped. A message that does not decode is dropped and
 //! counted. A field called `target` is a match's id, as on the wire.
+//!
+//! Invariants: a node that is asked for a match that it does not run answers [`Down::NotHere`], and forwards nothing. A match's id admits
+//! its holder, so a match counts as private unless its owner says that it is public ([`MatchHead`]).
 
 pub mod admission;
 pub mod audience;

@@ -1,9 +1,10 @@
-//! The sandbox: compiles match logic, enforces its budgets, and provides the imports of `match.wit` and nothing else.
+//! The sandbox: compiles match logic, enforces its budgets, and provides its imports.
 //! What events mean is decided in [`matches`](crate::matches); this folder uses its data types (the host's part,
 //! effects, outputs), and only [`check`] plays whole matches.
 //!
 //! Invariants: a component can harm nothing but the one match that it belongs to, and nothing that it can observe
-//! differs between machines.
+//! differs between machines. It gets no WASI, only the imports of `match.wit`, `state.wit` and `backend.wit`. Its time is the
+//! event's time and its random numbers are seeded, so both are part of the match.
 
 mod accessor;
 pub mod cache;

@@ -3,6 +3,8 @@
 //!
 //! A row's bits rest on its movement in the step before, which a client lacks if it got the row whole then. For that client they are encoded
 //! anew: sending the movement along would tell where the row was while it was hidden.
+//!
+//! Invariant: gateways hold the whole state, and only a viewer turns it into bytes for a client. So no hidden value reaches a socket.
 
 mod grid;
 mod sight;

@@ -2,6 +2,8 @@
 //!
 //! A module names an endpoint and a path below it. No result, error or log line has the URL or a secret. Redirects are not followed and
 //! no proxy is used. Each endpoint has its own connections and its own queue, so one that hangs delays no other.
+//!
+//! Invariant: no guest holds a URL or a secret, because only this file makes requests for modules.
 
 mod address;
 mod connection;

@@ -1,6 +1,7 @@
 //! The backend of a game: functions and gates, and the requests that matches and functions make of counters, leaderboards and the rest.
 //!
 //! It keeps nothing that must survive: all of that is in the store, whose commits count once. Any node serves any call.
+//! Counters, ranks, jobs and schedules are rows, and every commit has a key. Nodes queue calls, and cache public reads, only to save work.
 
 mod endpoints;
 pub mod functions;

@@ -5,7 +5,7 @@
 //! without a payer is the node's own. Nothing here spans nodes.
 //!
 //! Invariant: a request is paused or refused for its player's time only before it has used anything. So that refusal means that nothing
-//! was done.
+//! was done. No request runs outside its player's share, but inputs to a match are drawn from it 16 at a time.
 //!
 //! Parts: `usage`* a player's budgets, `fair_queue`* who gets the next place, `players` the shares of this node, `payer` one request,
 //! `places` waiting and paying for a place. (* pure)

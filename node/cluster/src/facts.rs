@@ -1,5 +1,8 @@
 //! The facts that a node states in gossip so that others can place matches and copies. A node of an earlier version states only
 //! [`LOAD`] and [`FULL`].
+//!
+//! Invariant: gossip carries nothing about players, so nothing in it grows with their number. It has a node's state, groups and facts,
+//! such as its version, its client URL and its coarse load.
 
 use std::fmt;
 use std::time::Duration;

@@ -1,6 +1,7 @@
 //! A connection to SQLite or PostgreSQL behind one interface: opening, transactions, group commit, migrations, health and copying.
 //!
-//! It has no statement about the game: those are in `rookery-store`. No other crate calls sqlx.
+//! It has no statement about the game: those are in `rookery-store`. No other layer runs statements through sqlx.
+//! `rookery-config` uses sqlx only to parse the database's URL.
 
 pub mod batch;
 pub mod clock;

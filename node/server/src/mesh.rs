@@ -1,4 +1,7 @@
 //! The configuration of the mesh: secrets, addresses, and where to look for other nodes.
+//!
+//! Invariant: the mesh is never open. Its keys come from the cluster secret or from an operator's certificates, and a node with neither
+//! draws a random secret.
 
 use std::net::{SocketAddr, UdpSocket};
 

@@ -1,5 +1,5 @@
 //! Effects of matches on the database: writes of values, lines of chat, and commits. Each is applied once, under the epoch under
-//! which the match produced it. A repeat gets the answer of the first attempt.
+//! which the match produced it. A repeat gets the answer of the first attempt. No effect is applied once its match's end is written.
 //!
 //! Any number of effects of any matches share one transaction with a fixed number of statements, and come out as if they
 //! were applied one after the other. A transaction locks the matches' rows, then values, then channels, each in the order

@@ -2,7 +2,8 @@
 //!
 //! A method takes part by the marker `#[near]` and its name in the list below. Every transaction has the marker, so that no lock is held
 //! across a long way, and so do the reads that players wait for, which would otherwise queue for a far node's few connections. Leases
-//! and witnesses do not: they must show that this very node reaches the database.
+//! and witnesses do not: they must show that this very node reaches the database. An operation that is too large for one
+//! message between nodes also uses the node's own connections, as all do while no node is near.
 
 pub(crate) mod carrier;
 

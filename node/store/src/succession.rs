@@ -2,6 +2,7 @@
 //!
 //! Each change is one compare-and-swap on the row. Any node may request any change; if several request the same one, only one of them
 //! gets the match. While a match is held under a lease, no other node changes it before the lease has expired by the database's clock.
+//! No match is given up on one node's judgement: the statement that loses or restarts it checks that its owner has stopped renewing its row.
 //! A [parked](super::parked) match has an owner of generation 0, and is neither lost nor taken over.
 
 use std::collections::BTreeMap;

@@ -1,7 +1,8 @@
 //! The owner's end of an audience: a log of the match's last beats, and how far each gateway has got in it. It is no part of the match, so a
 //! new owner begins a new one.
 //!
-//! Pure. Invariants: a frame continues the one before it, or begins with a scene. Nothing here grows with the number of watchers.
+//! Pure. Invariants: a frame continues the one before it, or begins with a scene. Nothing here grows with the number of watchers:
+//! the owner knows only which gateways have an audience, and how large it is.
 
 #![deny(clippy::disallowed_methods)]
 

@@ -3,6 +3,7 @@
 //! what a seat may see). What an event changes is decided in [`machine`](super::machine).
 //!
 //! Invariant: `decode(encode(part)) == part`, and everything in it follows from the start record and the events.
+//! Recordings, moves and saves rest on that.
 
 #![deny(clippy::disallowed_methods)]
 

@@ -10,6 +10,8 @@
 //!
 //! Invariants: the author's bytes are not changed (the digest is theirs; the extended component is never stored), the
 //! component's behaviour does not change, and all state that can change is captured, or the component is refused.
+//! It refuses tables that change, resources, dropped data and instances inside of instances. A component that calls the
+//! host while it is instantiated is not captured either, because all matches of a module must have the same fresh instance.
 
 use rookery_component::sections::{HEADER_BYTES, MARK, append_section, sections};
 use wasm_encoder::{

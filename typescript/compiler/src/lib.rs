@@ -4,7 +4,7 @@
 //! engine's exports, and changes to that memory. Compiled code has fast paths only: where a guard fails, the interpreter goes on from
 //! the last checkpoint.
 //!
-//! Invariant: a script does the same compiled and interpreted, and the same input gives the same output.
+//! Invariant: a script does the same compiled and interpreted, and the same input gives the same output. No node chooses what is compiled.
 
 #![deny(clippy::disallowed_methods)]
 

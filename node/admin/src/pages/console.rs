@@ -1,5 +1,7 @@
 //! Serves the files of the console. They hold no data, so they need no token. They name each other and the API by relative URLs, so the
 //! console also works under a proxy's prefix.
+//!
+//! Invariants: the console has no route of its own for data, and never parses a text as markup (`node/assets/console/dom.js`).
 
 use std::net::SocketAddr;
 

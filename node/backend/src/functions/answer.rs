@@ -1,5 +1,6 @@
 //! Makes answers final. Every call that has had its turn ends in [`CallKey::answer`], which puts a receipt under its key before the caller
-//! hears anything definite. `rookery_rules::answers` says which receipt.
+//! hears anything definite. `rookery_rules::answers` says which receipt. Refusals and failures get one too, so no earlier attempt
+//! commits after the caller has heard them.
 //!
 //! Invariant: an error that does not pass here is temporary, or depends on the request alone. Clients take no temporary error as the
 //! answer to a call that may have an earlier attempt.

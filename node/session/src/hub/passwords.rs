@@ -1,4 +1,5 @@
 //! Hashes and checks the passwords of rooms, in the queue of those of accounts. A password never leaves the node of its client.
+//! Its hash is stored in the match's row alone.
 
 use std::net::IpAddr;
 use std::sync::Arc;

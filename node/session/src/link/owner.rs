@@ -1,4 +1,7 @@
 //! The owner of the match: where it is, and what is resent when it changes or the connection to it was lost.
+//!
+//! Invariant: after each new connection the gateway tells the owner who sits here (`UpBody::Here`). An owner that had given those seats up
+//! seats their players again, and each gets `match.reset`.
 
 use rookery_protocol::NodeLife;
 use rookery_protocol::peer::UpBody;

@@ -2,7 +2,10 @@
 //!
 //! A step says which inputs the state shows. So none is made while the guest has run without putting its tables: the copy lacks what it did then.
 //!
-//! A step takes a number among the outputs, but is not kept in the ring: a gateway that has missed one gets a snapshot.
+//! A step takes a number among the outputs, but is not kept in the ring: a gateway that has missed one gets a snapshot, and its clients get
+//! a whole view.
+//!
+//! Invariant: no guest makes a step. The host compares what the guest puts with its own copy.
 
 use bytes::Bytes;
 use rookery_protocol::client::Role;
