@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::identity::NodeId;
-use crate::own;
 
 /// Says how far a broadcast got.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -24,24 +23,12 @@ pub struct Broadcast {
 #[derive(Debug, Default)]
 pub(crate) struct GroupNodes {
     pub(crate) by_group: BTreeMap<String, Vec<NodeId>>,
-    /// Nodes of an earlier version that are in more groups than they state: they say that there are more, and not which. So they get
-    /// every broadcast, and drop those to groups in which they have no members.
-    pub(crate) with_unstated: Vec<NodeId>,
 }
 
 impl GroupNodes {
     /// The nodes that are known to have members in the group.
     pub(crate) fn of(&self, group: &str) -> &[NodeId] {
         self.by_group.get(group).map_or(&[], Vec::as_slice)
-    }
-
-    /// The nodes that a broadcast to the group is sent to.
-    pub(crate) fn recipients(&self, group: &str) -> impl Iterator<Item = &NodeId> {
-        let stated = self.of(group);
-        let may_exist = own::is_group_name(group);
-        let unstated = self.with_unstated.iter();
-        let others = unstated.filter(move |node| may_exist && !stated.contains(node));
-        stated.iter().chain(others)
     }
 }
 
@@ -78,19 +65,5 @@ mod tests {
         for len in 0..8 {
             assert_eq!(read_broadcast(bytes.slice(..len)), None, "cut at {len}");
         }
-    }
-
-    #[test]
-    fn a_node_that_does_not_state_all_of_its_groups_gets_every_broadcast_once() {
-        let [a, b, c] = ["a", "b", "c"].map(|name| name.parse::<NodeId>().unwrap());
-        let nodes = GroupNodes {
-            by_group: BTreeMap::from([("room".into(), vec![a.clone(), b.clone()])]),
-            with_unstated: vec![b.clone(), c.clone()],
-        };
-        let recipients = |group: &str| nodes.recipients(group).cloned().collect::<Vec<_>>();
-        assert_eq!(recipients("room"), [a, b.clone(), c.clone()]);
-        assert_eq!(recipients("hall"), [b, c]);
-        assert!(recipients(&"x".repeat(100_000)).is_empty(), "nobody can be in it");
-        assert!(nodes.of("hall").is_empty());
     }
 }

@@ -426,8 +426,7 @@ impl Cluster {
     }
 
     /// Returns the nodes with members in the group, this one included, as far as this node knows now. What other nodes joined a moment ago
-    /// may be missing, and so may nodes of an earlier version that are in more than 200 groups: those get the group's broadcasts all
-    /// the same.
+    /// may be missing.
     pub fn nodes(&self, group: &str) -> Vec<NodeId> {
         let group_nodes = self.shared.group_nodes.load();
         // A node whose link has just ended may still be named.
@@ -456,8 +455,8 @@ impl Cluster {
     pub fn broadcast(&self, group: &str, bytes: &Bytes) -> Broadcast {
         let mut outcome = Broadcast::default();
         let group_nodes = self.shared.group_nodes.load();
-        let mut recipients = group_nodes.recipients(group).peekable();
-        if recipients.peek().is_none() {
+        let recipients = group_nodes.of(group);
+        if recipients.is_empty() {
             return outcome;
         }
         let message = write_broadcast(group, bytes);

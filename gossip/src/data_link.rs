@@ -48,10 +48,6 @@ use crate::stats::Counters;
 /// The channels of the owner, and our own one for broadcasts.
 const CHANNELS: usize = Channel::COUNT as usize + 1;
 
-/// On this channel nodes of an earlier version tell each other of groups that they do not state in gossip, and take every node of the
-/// second version for one that listens. What comes is read and dropped: what is not read would fill their queues.
-const CHANNEL_OF_UNSTATED_GROUPS: u8 = Channel::COUNT + 1;
-
 /// How much a writer takes out of the queue at once. Larger batches gain nothing and are lost together when the connection breaks.
 const BATCH_BYTES: usize = 256 << 10;
 
@@ -722,10 +718,6 @@ impl DataLink {
         let mut head = [0; 2];
         stream.read_exact(&mut head).await.map_err(|error| error.to_string())?;
         let channel = match head {
-            [TAG_CHANNEL, CHANNEL_OF_UNSTATED_GROUPS] => {
-                while let Ok(Some(_)) = stream.read_chunk(READ_BYTES, true).await {}
-                return Ok(());
-            }
             [TAG_CHANNEL, channel] => Channel::from_wire(channel).ok_or("no such channel")?,
             // Of a later version.
             _ => return Ok(()),

@@ -50,12 +50,8 @@ use self::rendezvous::Rendezvous;
 use self::replica::ReplicaTable;
 use self::watcher::{Answer, Watcher};
 use crate::identity::{Life, NodeId};
-use crate::member::{Member, MemberState, Members};
+use crate::member::{MemberState, Members};
 use crate::suspicion::Time;
-
-/// The version of the mesh from which on nodes compare digests and forward. To a replica of an earlier version a holder confirms its
-/// entries one by one.
-const DIGESTS_SINCE: u32 = 2;
 
 /// The entries of a node that said goodbye are kept for this long: its players may be on their way to another node.
 const PARTING_FOR: Duration = Duration::from_secs(3);
@@ -92,8 +88,6 @@ pub struct Directory {
     stored: ReplicaTable,
     watcher: Watcher,
     outgoing: Outgoing,
-    /// The living nodes that do not compare digests.
-    without_digests: BTreeSet<NodeId>,
     forwarded_total: u64,
     next_wake: Time,
 }
@@ -108,7 +102,6 @@ impl Directory {
             stored: ReplicaTable::new(kept_max),
             watcher: Watcher::default(),
             outgoing: Outgoing::default(),
-            without_digests: BTreeSet::new(),
             forwarded_total: 0,
             next_wake: WAKE_EVERY,
             local,
@@ -217,7 +210,7 @@ impl Directory {
             let known = (member.peer.generation, alive);
             let before = self.lives.known.insert(node.clone(), known);
             news |= before != Some(known);
-            if alive && before == Some((member.peer.generation, false)) && member.mesh_version >= DIGESTS_SINCE {
+            if alive && before == Some((member.peer.generation, false)) {
                 // This node took it for dead, dropped its entries and ignored its messages. It may not have noticed, and so have no
                 // reason to send them again: it is told unasked what is stored here.
                 self.outgoing.to(node.clone()).differs(self.stored.sums(node));
@@ -234,9 +227,6 @@ impl Directory {
         if news {
             self.drop_ended_lives();
         }
-        let without = |member: &&Member| member.mesh_version < DIGESTS_SINCE;
-        let node = |member: &Member| member.peer.node.clone();
-        self.without_digests = members.iter().filter(without).map(node).collect();
         let before = self.rendezvous.clone();
         if self.rendezvous.update(members) {
             self.holder.assign(now, &self.rendezvous);
@@ -258,13 +248,7 @@ impl Directory {
 
     /// Sends that node everything that still holds, after a new connection or a break in which messages may have been lost.
     pub fn resend(&mut self, now: Time, node: &NodeId) {
-        if self.without_digests.contains(node) {
-            for key in self.holder.keys() {
-                if self.rendezvous.is_replica(key, node) {
-                    self.outgoing.to(node.clone()).touch(key);
-                }
-            }
-        } else if self.holder.has_for(node) {
+        if self.holder.has_for(node) {
             self.outgoing.to(node.clone()).digest();
         }
         for key in self.watcher.keys() {
@@ -292,18 +276,7 @@ impl Directory {
         let late = now.saturating_sub(self.next_wake);
         self.next_wake = now + WAKE_EVERY;
         for replica in self.holder.replicas_due(now) {
-            if !self.without_digests.contains(&replica) {
-                self.outgoing.to(replica).digest();
-            }
-        }
-        if !self.without_digests.is_empty() {
-            for key in self.holder.due(WAKE_EVERY + late) {
-                for replica in self.rendezvous.replicas(key) {
-                    if self.without_digests.contains(&replica) {
-                        self.outgoing.to(replica).touch(key);
-                    }
-                }
-            }
+            self.outgoing.to(replica).digest();
         }
         for key in self.watcher.due(WAKE_EVERY + late) {
             for replica in self.rendezvous.replicas(key) {
@@ -475,8 +448,6 @@ impl Directory {
                 }
             }
             Message::Digest(digest) => self.stored.digest(now, from, &digest, &mut self.outgoing),
-            // It would not understand the answer.
-            Message::Differs(_) if self.without_digests.contains(&from.node) => {}
             Message::Differs(sums) => {
                 let found = self.holder.compare(&from.node, &sums);
                 // Of a bucket that is empty at the replica all entries are sent at once: it would ask for each.
@@ -511,7 +482,7 @@ impl Directory {
             return;
         }
         for replica in replicas {
-            if replica != from.node && !self.without_digests.contains(&replica) {
+            if replica != from.node {
                 self.forwarded_total += 1;
                 add(self.outgoing.to(replica));
             }

@@ -16,10 +16,8 @@ pub(crate) const STATE_KEY: &str = "st";
 pub(crate) const ADDR_KEY: &str = "addr";
 /// Up to which version the node understands what the mesh says to itself. A node that does not state it is of the first version.
 pub(crate) const VERSION_KEY: &str = "mv";
-/// The second version compares digests in the directory.
+/// The second version compares digests in the directory. Nodes of 0.4.0 send none to a peer that does not state it.
 pub(crate) const MESH_VERSION: u32 = 2;
-/// Nodes of an earlier version say with this key that they are in more groups than they state. This version states all of its groups.
-pub(crate) const UNSTATED_GROUPS_KEY: &str = "gd";
 /// Facts and groups have a prefix each, so that no fact can pass for something else.
 pub(crate) const FACT_PREFIX: &str = "f/";
 pub(crate) const GROUP_PREFIX: &str = "g/";
@@ -32,7 +30,7 @@ const VALUE_LEN_MAX: usize = 1_000;
 const GROUP_NAME_LEN_MAX: usize = KEY_LEN_MAX - GROUP_PREFIX.len();
 
 /// Whether a group may have this name.
-pub(crate) fn is_group_name(name: &str) -> bool {
+fn is_group_name(name: &str) -> bool {
     !name.is_empty() && name.len() <= GROUP_NAME_LEN_MAX && group::encode(name).len() <= GROUP_NAME_LEN_MAX
 }
 

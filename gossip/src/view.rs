@@ -97,8 +97,6 @@ struct Entry {
     facts: Arc<BTreeMap<String, String>>,
     groups: Vec<String>,
     mesh_version: u32,
-    /// It is in more groups than it states, which only nodes of an earlier version are.
-    has_unstated_groups: bool,
     keys: usize,
     /// Gossip has brought what the life states. A connection makes a life a member before that.
     stated: bool,
@@ -123,7 +121,6 @@ impl Entry {
             facts: Arc::default(),
             groups: Vec::new(),
             mesh_version: 1,
-            has_unstated_groups: false,
             keys: 0,
             stated: false,
             live: false,
@@ -135,7 +132,6 @@ impl Entry {
     fn hear(&mut self, stated: Vec<(String, String)>) {
         let mut facts = BTreeMap::new();
         self.groups.clear();
-        self.has_unstated_groups = false;
         self.keys = stated.len();
         self.stated = true;
         for (key, value) in stated.into_iter().take(KEYS_MAX) {
@@ -146,8 +142,6 @@ impl Entry {
                 if value.len() <= ADDR_LEN_MAX && value.bytes().all(|byte| byte.is_ascii_graphic()) {
                     self.identity.peer.addr = value;
                 }
-            } else if key == own::UNSTATED_GROUPS_KEY {
-                self.has_unstated_groups = true;
             } else if key == own::VERSION_KEY {
                 self.mesh_version = value.parse().unwrap_or(1);
             } else if let Some(fact) = key.strip_prefix(own::FACT_PREFIX) {
@@ -239,9 +233,6 @@ impl View {
         for (node, entry) in self.entries.iter().filter(|(_, entry)| entry.is_present()) {
             for group in &entry.groups {
                 nodes.by_group.entry(group.clone()).or_default().push(node.clone());
-            }
-            if entry.has_unstated_groups {
-                nodes.with_unstated.push(node.clone());
             }
         }
         nodes

@@ -8,9 +8,7 @@ use chitchat::{ChitchatId, Serializable};
 use quinn::Connection;
 
 use super::*;
-use crate::broadcast::read_broadcast;
 use crate::config::{Limits, Profile};
-use crate::frame::Decoder;
 use crate::inbound::{BoxFuture, LinkEvent};
 use crate::quic::Trust;
 use crate::secret::Secret;
@@ -147,41 +145,6 @@ impl Meeting {
         stream.write_all(&message).await.unwrap();
         stream.finish().unwrap();
     }
-}
-
-/// Such a node is in more groups than it states, says so, and tells the others by a channel of its own.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_of_an_earlier_version_gets_broadcasts_to_groups_that_it_does_not_state() {
-    let meeting = Meeting::begin().await;
-    let node = &meeting.node;
-    let stated = [("g/stated", "1", 1), ("gd", "1", 2), ("mv", "2", 3)];
-    meeting.say(ack(meeting.foe_addr, &stated)).await;
-    eventually(|| node.nodes("stated").len() == 1).await;
-    let our_addr = meeting.connection.remote_address();
-    let data = meeting.foe.dial(our_addr, Kind::Data).await.unwrap().connection;
-    let mut stream = data.open_uni().await.unwrap();
-    stream.write_all(&[6, 9]).await.unwrap();
-    stream.write_all(&vec![7; 1 << 20]).await.unwrap();
-    stream.finish().unwrap();
-    assert_eq!(stream.stopped().await, Ok(None), "it is read to its end");
-    for group in ["stated", "not stated"] {
-        let sent = node.broadcast(group, &Bytes::from_static(b"hello"));
-        assert_eq!((sent.copies, sent.refused, sent.waiting), (1, 0, false));
-    }
-    let mut broadcasts = data.accept_uni().await.unwrap();
-    let mut head = [0; 2];
-    broadcasts.read_exact(&mut head).await.unwrap();
-    assert_eq!(head, [6, Channel::BROADCAST.index()]);
-    let mut decoder = Decoder::new(1_000);
-    let mut groups = Vec::new();
-    while groups.len() < 2 {
-        decoder.feed(broadcasts.read_chunk(1_000, true).await.unwrap().unwrap().bytes);
-        while let Some(message) = decoder.next().unwrap() {
-            groups.push(read_broadcast(message).unwrap().0);
-        }
-    }
-    assert_eq!(groups, ["stated", "not stated"]);
-    node.leave().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

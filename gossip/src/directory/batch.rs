@@ -63,13 +63,6 @@ impl Unsent {
         if self.withdrawn.is_empty() && self.puts.is_empty() {
             self.take_repairs(to, source, &mut send);
         }
-        let touched = first(&mut self.touches).into_iter();
-        let touches: Vec<_> = touched
-            .filter_map(|key| Some((key, source.holder.version(key)?)))
-            .collect();
-        if !touches.is_empty() {
-            send(Message::Touch(touches));
-        }
         type Kind = fn(Vec<Key>) -> Message;
         let sets: [(&mut BTreeSet<Key>, Kind); 3] = [
             (&mut self.missing, Message::Missing),

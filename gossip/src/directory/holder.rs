@@ -1,15 +1,13 @@
 //! The entries that this node holds, each with the version of its last change, and for each replica the checksums of the entries that it
-//! should have (`digest.rs`). Once in [`REFRESH`] they are compared. To a replica of an earlier version every entry is confirmed
-//! by itself instead, some at each wake, so that the work is even.
+//! should have (`digest.rs`). Once in [`REFRESH`] they are compared.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use bytes::Bytes;
 
 use super::digest::{Checksums, Sum};
-use super::key::{BUCKETS, Key, keys_in, turn};
+use super::key::{BUCKETS, Key, keys_in};
 use super::lifetimes::REFRESH;
 use super::message::{Digest, Put, Stand};
 use super::rendezvous::Rendezvous;
@@ -25,8 +23,6 @@ pub(super) struct Holder {
     entries: BTreeMap<Key, HeldEntry>,
     /// The version of the last change by this life of the node.
     version: u64,
-    /// The last key that was confirmed by itself.
-    touched: Option<Key>,
     view: BTreeMap<NodeId, ReplicaView>,
 }
 
@@ -54,7 +50,6 @@ impl Holder {
             generation,
             entries: BTreeMap::new(),
             version: 0,
-            touched: None,
             view: BTreeMap::new(),
         }
     }
@@ -200,10 +195,6 @@ impl Holder {
         self.entries.keys().copied()
     }
 
-    pub(super) fn version(&self, key: Key) -> Option<u64> {
-        self.entries.get(&key).map(|held| held.version)
-    }
-
     pub(super) fn put(&self, key: Key) -> Option<Put> {
         let held = self.entries.get(&key)?;
         Some(Put {
@@ -212,13 +203,6 @@ impl Holder {
             version: held.version,
             value: held.value.clone(),
         })
-    }
-
-    /// The entries that are to be confirmed by themselves after this much time.
-    pub(super) fn due(&mut self, passed: Duration) -> Vec<Key> {
-        let due = turn(&self.entries, self.touched, passed, REFRESH);
-        self.touched = due.last().copied().or(self.touched);
-        due
     }
 }
 

@@ -85,7 +85,8 @@ pub enum Message {
     Put(Vec<Put>),
     /// From a holder to a replica: these are gone, up to that version.
     Withdraw(Vec<(Key, u64)>),
-    /// From a holder to a replica: these still hold, with that version.
+    /// From a holder to a replica: these still hold, with that version. Only a node of 0.4.0 sends it, until gossip has brought it the
+    /// replica's version of the mesh.
     Touch(Vec<(Key, u64)>),
     /// From a replica to a holder: these were touched and are not here: send them.
     Missing(Vec<Key>),

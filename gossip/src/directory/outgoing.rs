@@ -50,7 +50,6 @@ impl Outgoing {
 pub(super) struct Unsent {
     pub(super) withdrawn: BTreeMap<Key, u64>,
     pub(super) puts: BTreeSet<Key>,
-    pub(super) touches: BTreeSet<Key>,
     pub(super) missing: BTreeSet<Key>,
     pub(super) unwatches: BTreeSet<Key>,
     pub(super) watches: BTreeSet<Key>,
@@ -83,21 +82,13 @@ fn note(gone: &mut BTreeMap<Life, u64>, withdrawn: Option<(&Life, u64)>) {
 
 impl Unsent {
     pub(super) fn put(&mut self, key: Key) {
-        self.touches.remove(&key);
         add(&mut self.puts, key);
     }
 
     pub(super) fn withdraw(&mut self, key: Key, version: u64) {
         self.puts.remove(&key);
-        self.touches.remove(&key);
         if self.withdrawn.len() < WAITING_MAX {
             self.withdrawn.insert(key, version);
-        }
-    }
-
-    pub(super) fn touch(&mut self, key: Key) {
-        if !self.puts.contains(&key) {
-            add(&mut self.touches, key);
         }
     }
 
@@ -149,7 +140,6 @@ impl Unsent {
     pub(super) fn is_empty(&self) -> bool {
         self.withdrawn.is_empty()
             && self.puts.is_empty()
-            && self.touches.is_empty()
             && self.missing.is_empty()
             && self.unwatches.is_empty()
             && self.watches.is_empty()
@@ -173,7 +163,8 @@ impl Unsent {
                 let latest = self.withdrawn.entry(*key).or_insert(*version);
                 *latest = (*latest).max(*version);
             }),
-            Message::Touch(keys) => keys.iter().for_each(|(key, _)| self.touch(*key)),
+            // This node sends none.
+            Message::Touch(_) => {}
             Message::Missing(keys) => keys.iter().for_each(|key| self.missing(*key)),
             Message::Watch(keys) => keys.iter().for_each(|key| {
                 if !self.unwatches.contains(key) {

@@ -26,10 +26,6 @@ fn life(name: &str, generation: u64) -> Life {
 }
 
 fn member(name: &str, generation: u64, state: MemberState) -> Member {
-    member_of(name, generation, state, 2)
-}
-
-fn member_of(name: &str, generation: u64, state: MemberState, mesh_version: u32) -> Member {
     Member {
         peer: Peer {
             node: node(name),
@@ -39,7 +35,7 @@ fn member_of(name: &str, generation: u64, state: MemberState, mesh_version: u32)
         state,
         facts: Arc::default(),
         departed: state == MemberState::Dead,
-        mesh_version,
+        mesh_version: 2,
         rtt: None,
     }
 }
@@ -414,10 +410,8 @@ fn what_a_node_held_that_said_goodbye_stands_for_three_seconds_and_that_of_a_dea
 }
 
 /// Two nodes of which the second is a replica of everything that the first one holds: it is the only other one.
-fn pair(mesh_version: u32) -> (Directory, Directory) {
-    let shown = [("a", 2), ("b", mesh_version)].map(|(name, version)| member_of(name, 1, MemberState::Ready, version));
-    let by_node = shown.map(|member| (member.peer.node.clone(), member)).into();
-    let shown = Members { by_node };
+fn pair() -> (Directory, Directory) {
+    let shown = ready(&["a", "b"]);
     let with = |name| {
         let mut directory = Directory::new(life(name, 1), 100_000);
         directory.members(Time::ZERO, &shown);
@@ -460,36 +454,37 @@ fn pass(from: Time, until: Time, a: &mut Directory, b: &mut Directory) -> usize 
 #[test]
 fn entries_that_nobody_touches_stand_while_the_digests_agree() {
     const ENTRIES: usize = 10_000;
-    let mut bytes_a_round = Vec::new();
-    for mesh_version in [1, 2] {
-        let (mut a, mut b) = pair(mesh_version);
-        for index in 0..ENTRIES {
-            a.hold(Time::ZERO, key(&index.to_string()), 1, bytes("0123456789abcdef"));
-        }
-        carry(Time::ZERO, &mut a, &mut b);
-        let minute = Duration::from_secs(64);
-        let total = pass(Time::ZERO, minute, &mut a, &mut b);
-        let stats = b.stats();
-        assert_eq!(
-            (stats.kept, stats.expired_total, stats.repaired_total),
-            (ENTRIES as u64, 0, 0)
-        );
-        assert_eq!(b.kept(minute, key("17")).len(), 1);
-        bytes_a_round.push(total / 8);
+    let (mut a, mut b) = pair();
+    for index in 0..ENTRIES {
+        a.hold(Time::ZERO, key(&index.to_string()), 1, bytes("0123456789abcdef"));
     }
-    println!(
-        "bytes a refresh of {ENTRIES} entries at one replica: touched {}, in sum {}",
-        bytes_a_round[0], bytes_a_round[1]
+    carry(Time::ZERO, &mut a, &mut b);
+    let minute = Duration::from_secs(64);
+    let bytes_a_round = pass(Time::ZERO, minute, &mut a, &mut b) / 8;
+    let stats = b.stats();
+    assert_eq!(
+        (stats.kept, stats.expired_total, stats.repaired_total),
+        (ENTRIES as u64, 0, 0)
     );
-    assert!(
-        bytes_a_round[0] > 100_000 && bytes_a_round[1] < 100,
-        "{bytes_a_round:?}"
-    );
+    assert_eq!(b.kept(minute, key("17")).len(), 1);
+    assert!(bytes_a_round < 100, "{bytes_a_round}");
+}
+
+#[test]
+fn an_entry_that_its_holder_touches_stands_without_digests() {
+    let (mut a, mut b) = pair();
+    for name in ["touched", "other"] {
+        a.hold(Time::ZERO, key(name), 1, bytes("v"));
+    }
+    carry(Time::ZERO, &mut a, &mut b);
+    b.message(REFRESH, &life("a", 1), Message::Touch(vec![(key("touched"), 1)]));
+    let kept = ["touched", "other"].map(|name| b.kept(ENTRY_TTL + WAKE_EVERY, key(name)).len());
+    assert_eq!(kept, [1, 0]);
 }
 
 #[test]
 fn a_lost_put_and_a_lost_withdrawal_are_repaired_by_naming_their_buckets_only() {
-    let (mut a, mut b) = pair(2);
+    let (mut a, mut b) = pair();
     for index in 0..1_000 {
         a.hold(Time::ZERO, key(&index.to_string()), 1, bytes("v"));
     }
@@ -524,7 +519,7 @@ fn a_lost_put_and_a_lost_withdrawal_are_repaired_by_naming_their_buckets_only() 
 
 #[test]
 fn a_holder_that_says_no_digest_any_more_loses_its_entries_after_the_time() {
-    let (mut a, mut b) = pair(2);
+    let (mut a, mut b) = pair();
     a.hold(Time::ZERO, key("x"), 1, bytes("v"));
     pass(Time::ZERO, REFRESH * 4, &mut a, &mut b);
     let last = REFRESH * 4;
@@ -542,7 +537,7 @@ fn a_holder_that_says_no_digest_any_more_loses_its_entries_after_the_time() {
 #[test]
 fn a_holder_that_was_taken_for_dead_says_again_what_it_has_without_waiting_for_its_turn() {
     for wait in [Duration::ZERO, REFRESH * 2] {
-        let (mut a, mut b) = pair(2);
+        let (mut a, mut b) = pair();
         for index in 0..100 {
             a.hold(Time::ZERO, key(&index.to_string()), 1, bytes("v"));
         }
@@ -634,8 +629,6 @@ impl Chance {
 }
 
 const NODES: [&str; 5] = ["a", "b", "c", "d", "e"];
-/// It says of itself that it is of the version before, and so it must get nothing that one would not understand.
-const ELDER: &str = "e";
 const KEYS: usize = 12;
 const STEP: Duration = Duration::from_millis(50);
 
@@ -839,10 +832,7 @@ impl World {
                 let by_node = process
                     .sees
                     .iter()
-                    .map(|(node, (generation, state))| {
-                        let version = if node.as_str() == ELDER { 1 } else { 2 };
-                        (node.clone(), member_of(node.as_str(), *generation, *state, version))
-                    })
+                    .map(|(node, (generation, state))| (node.clone(), member(node.as_str(), *generation, *state)))
                     .collect();
                 process.directory.members(self.now, &Members { by_node });
             }
@@ -859,15 +849,6 @@ impl World {
             process.directory.wake(self.now);
             let generation = process.generation;
             for (to, message) in process.directory.take_messages(self.now) {
-                let understood = match &message {
-                    Message::Put(_) | Message::Withdraw(_) | Message::Touch(_) | Message::Missing(_) => true,
-                    Message::Watch(_) | Message::Unwatch(_) | Message::Changed(_) => true,
-                    Message::Digest(_) | Message::Same(_) | Message::Stand(_) => to.as_str() != ELDER,
-                    Message::Forward(_) | Message::ForwardWatch(_) => to.as_str() != ELDER,
-                    // An answer to a digest, which a node of the version before does not say: but this one does.
-                    Message::Differs(_) => true,
-                };
-                assert!(understood, "{to} does not know {message:?}");
                 // A full queue: it is said later.
                 if self.chance.next(12) == 0 {
                     process.directory.put_back(&to, &message);
