@@ -14,7 +14,6 @@ mod sanctions;
 
 use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, Ipv4Addr};
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -117,8 +116,6 @@ pub struct Accounts {
     sign_outs: broadcast::Sender<String>,
     recent: Mutex<Recent>,
     repeats: Mutex<RepeatWindow>,
-    /// A node of 0.3.0 is in the cluster.
-    has_older_nodes: AtomicBool,
     revoked: Revoked,
     barred: RwLock<Barred>,
     /// The players whose sessions are not noted in the store yet.
@@ -170,7 +167,6 @@ impl Accounts {
             sign_outs: broadcast::Sender::new(SIGN_OUTS_MAX),
             recent: Mutex::default(),
             repeats: Mutex::default(),
-            has_older_nodes: AtomicBool::new(false),
             revoked: Revoked::new(REVOKED_FOR),
             barred: RwLock::default(),
             seen: Mutex::default(),
@@ -391,22 +387,7 @@ impl Accounts {
             credential: Some(credential),
             on_existing: OnExisting::Refuse,
         };
-        let tokens = self.open_account(request).await?;
-        self.spell_for_older_nodes(&tokens.player.name).await;
-        Ok(tokens)
-    }
-
-    /// Lets nodes of 0.2.0, which do not fold case, find the account of this name. Newer nodes do not need it, so it may fail.
-    async fn spell_for_older_nodes(&self, name: &str) {
-        let (key, spelling) = (name::key(name), name::lower_case_key(name));
-        if key != spelling
-            && let Err(error) = self.store.spell_password_key(&key, &spelling).await
-        {
-            tracing::debug!(
-                error = &error as &dyn std::error::Error,
-                "a name's second key not stored"
-            );
-        }
+        self.open_account(request).await
     }
 
     /// Signs a player in by name and password.

@@ -51,8 +51,8 @@ pub fn key(name: &str) -> String {
     fold(name)
 }
 
-/// The key by which nodes of 0.2.0 look for an account. An account has it too, where it differs.
-pub fn lower_case_key(name: &str) -> String {
+/// The key under which 0.2.0 has stored an account.
+fn lower_case_key(name: &str) -> String {
     let is_seen = |c: &char| !is_joiner(*c) && !is_selector(*c);
     let one_form: String = name.chars().filter(is_seen).nfkc().collect();
     let one_form: String = one_form.to_lowercase().nfkc().collect();

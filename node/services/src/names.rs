@@ -55,7 +55,6 @@ impl Names {
         let rename = Rename {
             player: session.player(),
             key: name::key(&name),
-            spelling: name::lower_case_key(&name),
             known_as: name::keys(&name),
             name,
             limit,

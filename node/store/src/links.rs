@@ -102,7 +102,7 @@ impl Store {
         Ok(held)
     }
 
-    /// Gives a password's credential a second key, unless another has that.
+    /// Gives a password's credential a second key, unless another has that. Nodes need none: it remains for programs that call it.
     #[near]
     pub async fn spell_password_key(&self, key: &str, spelling: &str) -> Result<(), StoreError> {
         self.write("link_credential", async |transaction| {

@@ -20,8 +20,6 @@ pub struct Rename {
     pub name: String,
     /// The key under which a password account of this name is stored.
     pub key: String,
-    /// The key by which nodes of 0.2.0 look for it.
-    pub spelling: String,
     /// All keys under which another player may have the name.
     pub known_as: Vec<String>,
     pub limit: RenameLimit,
@@ -174,15 +172,14 @@ async fn plan(transaction: &mut Transaction, rename: &Rename) -> Result<Result<P
     Ok(Ok(Plan { renames_until, keys }))
 }
 
-/// Moves a password from these keys to those of the new name. Returns false, and has written nothing, if another player was faster.
+/// Moves a password from these keys to that of the new name. Returns false, and has written nothing, if another player was faster.
 async fn move_password(transaction: &mut Transaction, rename: &Rename, keys: &[String]) -> Result<bool, StoreError> {
     let Some(old) = keys.first() else { return Ok(true) };
-    let (key, spelling) = (rename.key.as_str(), rename.spelling.as_str());
+    let key = rename.key.as_str();
     if !keys.contains(&rename.key) && transaction.change(&SPELL, args![old.as_str(), key]).await? == 0 {
         return Ok(false);
     }
-    transaction.change(&SPELL, args![key, spelling]).await?;
-    for old in keys.iter().filter(|old| *old != key && *old != spelling) {
+    for old in keys.iter().filter(|old| *old != key) {
         transaction.change(&DELETE, args!["password", old.as_str()]).await?;
     }
     Ok(true)

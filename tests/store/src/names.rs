@@ -47,9 +47,8 @@ fn rename(player: PlayerId, name: &str) -> Rename {
     Rename {
         player,
         name: name.into(),
-        known_as: vec![key.clone(), spelling.clone()],
+        known_as: vec![key.clone(), spelling],
         key,
-        spelling,
         limit: RenameLimit {
             count: 3,
             every_ms: 3_600_000,
@@ -82,7 +81,7 @@ async fn a_password_moves_with_its_name_and_of_two_who_want_one_name_one_gets_it
     let hers = Some("secret of Ana".to_owned());
     assert_eq!(
         [secret("ana").await, secret("strasse").await, secret("straße").await],
-        [None, hers.clone(), hers]
+        [None, hers, None]
     );
     assert!(is_done(&store, ben, "Ana").await, "the old name is free");
     assert!(

@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use rookery_cluster::facts::is_before_0_4;
 use rookery_cluster::retry;
 use rookery_protocol::peer::PeerRequest;
 use rookery_session::hub::Hub;
@@ -22,7 +21,6 @@ impl Players {
         tokio::join!(
             self.rewrite_access(hub),
             self.announce_sign_outs(),
-            self.follow_versions(),
             self.accounts.follow_outages()
         );
     }
@@ -72,21 +70,7 @@ impl Players {
             };
             families.extend(std::iter::from_fn(|| sign_outs.try_recv().ok()));
             let request = PeerRequest::SignedOut { families };
-            self.peers
-                .ask_those(&|member| !is_before_0_4(member), &request, ASK_WITHIN)
-                .await;
-        }
-    }
-
-    async fn follow_versions(&self) {
-        let mut members = self.context.cluster().members();
-        members.mark_changed();
-        while members.changed().await.is_ok() {
-            let has_older = members
-                .borrow()
-                .iter()
-                .any(|member| !member.departed && is_before_0_4(member));
-            self.accounts.set_older_nodes(has_older);
+            self.peers.ask_all_within(&request, ASK_WITHIN).await;
         }
     }
 }

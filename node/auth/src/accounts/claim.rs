@@ -53,10 +53,7 @@ impl Accounts {
             secret: Some(self.passwords.hash(password.to_owned(), from).await?),
         };
         match self.store.claim_account(id, &name, &credential).await? {
-            AccountClaim::Done => {
-                self.spell_for_older_nodes(&name).await;
-                self.sign_in(Player { id, name }).await
-            }
+            AccountClaim::Done => self.sign_in(Player { id, name }).await,
             AccountClaim::NameTaken => Err(AuthError::NameTaken),
             AccountClaim::HasPassword => Err(HAS_PASSWORD),
             AccountClaim::UnknownPlayer => Err(TokenError::Expired.into()),

@@ -3,7 +3,6 @@
 //! A token counts if it is the one in its sign-in's row, or descends from that one. The token before may be repeated for a short while.
 //! Any other means that somebody has a copy, and the whole sign-in is revoked.
 
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use rookery_boxed::boxed;
@@ -24,10 +23,7 @@ impl Accounts {
     pub async fn refresh(&self, refresh_token: &str) -> Result<IssuedTokens, AuthError> {
         let shown = RefreshToken::parse(refresh_token)?;
         let (chain, hash) = (&self.tokens.refresh, shown.hash());
-        let successor = match self.has_older_nodes.load(Ordering::Relaxed) {
-            true => chain.plain_successor(&shown),
-            false => chain.successor(&shown),
-        };
+        let successor = chain.successor(&shown);
         for _ in 0..ATTEMPTS_MAX {
             let mut rows = self.store.read_sign_ins(std::slice::from_ref(&shown.family)).await?;
             // A refusal makes the client forget its token, and a guest may have no other way to the account.
@@ -65,10 +61,8 @@ impl Accounts {
         Err(StoreError::Busy.into())
     }
 
-    /// Says whether a node of 0.3.0 is in the cluster. It would take the repeat of a refresh for theft, unless it computes the same successor.
-    pub fn set_older_nodes(&self, are_present: bool) {
-        self.has_older_nodes.store(are_present, Ordering::Relaxed);
-    }
+    /// Does nothing, because all nodes of a cluster accept the same successors. It remains for programs that call it.
+    pub fn set_older_nodes(&self, _are_present: bool) {}
 
     /// Notes the outages of the store, until it is closed. A refresh whose answer one has swallowed can be repeated only after it.
     pub async fn follow_outages(&self) {

@@ -414,8 +414,6 @@ async fn a_name_is_one_in_every_case_also_if_an_earlier_version_has_stored_it() 
     let cluster = Cluster::start(Policy::Open).await;
     let (accounts, password) = (&cluster.nodes[0], "correct horse");
     let new = accounts.register("Straße", password).await.unwrap().player;
-    let as_older_nodes_ask = accounts.store.find_credential(CredentialKind::Password, "straße");
-    assert_eq!(as_older_nodes_ask.await.unwrap().unwrap().player, new);
     let opening = Opening {
         player: new_player().unwrap(),
         name: "Großfuß".into(),

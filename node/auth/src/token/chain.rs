@@ -5,7 +5,7 @@
 //! itself that it descends from the one whose hash the store has, also if the store has lost the steps between them. Nobody without the
 //! key can go along the chain in either direction, and an earlier token descends from no later one.
 //!
-//! Nodes of 0.3.0 accept secrets of exactly 32 bytes, which leaves no room for a separate signature. The permutation is a Feistel network
+//! A token's secret has exactly 32 bytes, which leaves no room for a separate signature. The permutation is a Feistel network
 //! of four rounds over HMAC-SHA256 (Luby and Rackoff).
 
 use base64::Engine as _;
@@ -43,11 +43,6 @@ impl Chain {
         forward(&self.0[0], token)
     }
 
-    /// The successor that nodes of 0.3.0 compute. It proves no descent.
-    pub(crate) fn plain_successor(&self, token: &RefreshToken) -> RefreshToken {
-        plain(&self.0[0], token)
-    }
-
     /// The successor with this hash, whichever version and secret the node had that issued it.
     pub(crate) fn find_successor(&self, token: &RefreshToken, hash: &str) -> Option<RefreshToken> {
         let mut all = self.0.iter().flat_map(|key| [forward(key, token), plain(key, token)]);
@@ -71,6 +66,7 @@ impl Chain {
     }
 }
 
+/// The successor that releases up to 0.3.0 have stored. It proves no descent.
 fn plain(key: &hmac::Key, token: &RefreshToken) -> RefreshToken {
     with_secret(token, hmac::sign(key, token.to_text().as_bytes()).as_ref())
 }
