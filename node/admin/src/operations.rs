@@ -27,9 +27,8 @@ use rookery_cluster::settings::{self, Difference};
 use rookery_config::Service;
 use rookery_gossip::{JoinPeerError, MemberState};
 use rookery_hosting::matches::Matches;
-use rookery_hosting::modules::{OlderNodes, Publication, unavailable};
+use rookery_hosting::modules::{Publication, unavailable};
 use rookery_hosting::recordings;
-use rookery_hosting::replication::{ignores_accepts, ignores_join_gate, lacks_synced_state};
 use rookery_hosting::upgrading::Care;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::insight::MatchProfile;
@@ -284,7 +283,10 @@ impl Operations for Operator {
                     name: name.into(),
                     generation: member.peer.generation,
                     state: member.state.as_str().into(),
-                    version: summary.map_or_else(|| fact("ver"), |summary| summary.version.clone()),
+                    version: summary.map_or_else(
+                        || fact(rookery_cluster::facts::VERSION),
+                        |summary| summary.version.clone(),
+                    ),
                     client: fact("ep"),
                     peer: member.peer.addr.clone(),
                     sessions: summary.map_or(0, |summary| summary.sessions),
@@ -413,7 +415,7 @@ impl Operations for Operator {
         let cursor = (matches.len() == limit as usize)
             .then(|| matches.last().map(|last| last.id.to_string()))
             .flatten();
-        // A node of an earlier version ignores the filter.
+        // Stranded and parked matches come unfiltered.
         matches.retain(|view| page.module.as_ref().is_none_or(|module| *module == view.module));
         self.name_versions(&mut matches).await;
         self.name_recordings(&mut matches).await;
@@ -639,7 +641,6 @@ impl Operations for Operator {
             .into_iter()
             .chain([(self.parts.context.local().name.clone(), here)])
         {
-            // A node of an earlier version does not know this request.
             if let PeerAnswer::Compiled(digests) = answer {
                 for digest in digests {
                     compiled.entry(digest).or_default().push(node.to_string());
@@ -684,39 +685,18 @@ impl Operations for Operator {
     }
 
     async fn publish(&self, publication: Publication) -> Result<Published, Refusal> {
-        let members = self.parts.context.cluster().members().borrow().clone();
-        let live = || {
-            members
-                .iter()
-                .filter(|member| !matches!(member.state, MemberState::Leaving | MemberState::Dead))
-        };
-        let is_open = live().any(ignores_accepts);
-        let names = |lacks: fn(&rookery_gossip::Member) -> bool| {
-            let lacking = live().filter(|member| lacks(member));
-            lacking.map(|member| member.peer.node.to_string()).collect()
-        };
-        let older = OlderNodes {
-            without_backend: names(lacks_synced_state),
-            without_join_gate: names(ignores_join_gate),
-            without_large_memory: names(rookery_cluster::facts::is_before_0_4),
-        };
-        let module = self.parts.matches.modules().publish_beside(publication, &older).await?;
+        let module = self.parts.matches.modules().publish(publication).await?;
         let manifest = module.manifest();
         self.announce(&manifest.name);
         tracing::info!(module = manifest.name, digest = %module.digest(), "module published");
-        let open = "nodes of 0.2.0 ignore `accepts`: until they are upgraded, its matches there take all mail, and mail from there is refused";
         let lacking = self.parts.matches.spread(&module).await;
-        let warnings = [
-            module.without_backup(),
-            (is_open && !manifest.accepts_any()).then_some(open),
-        ];
         Ok(Published {
             name: manifest.name.clone(),
             version: manifest.version.clone(),
             digest: module.digest(),
-            warning: warnings
+            warning: module
+                .without_backup()
                 .into_iter()
-                .flatten()
                 .map(str::to_owned)
                 .chain(lacking)
                 .reduce(|all, next| format!("{all}; {next}")),

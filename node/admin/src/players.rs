@@ -166,7 +166,6 @@ impl Players {
         answers.push((self.context.local().name.clone(), here));
         let mut all = Vec::new();
         for (node, answer) in answers {
-            // A node of an earlier version refuses.
             if let PeerAnswer::Sessions(sessions) = answer {
                 all.extend(sessions.into_iter().map(|session| (node.clone(), session)));
             }

@@ -187,7 +187,7 @@ pub(crate) fn hash(token: &str) -> String {
     hex(digest::digest(&digest::SHA256, token.as_bytes()).as_ref())
 }
 
-/// The form in which a token of the class `release` is stored. A node of 0.3.0 does not find it, and so grants it nothing at all.
+/// The form in which a token of the class `release` is stored. No other kind of token has this form.
 pub(crate) fn release_hash(token: &str) -> String {
     format!("release:{}", hash(token))
 }

@@ -113,7 +113,6 @@ impl Clocks {
                 .peers
                 .ask_other(&name, &PeerRequest::Summary, ANSWERED_WITHIN)
                 .await;
-            // Nodes of an earlier version do not send their time.
             if let Ok(PeerAnswer::Summary(summary)) = answer
                 && let Some(theirs_ms) = summary.unix_ms
             {

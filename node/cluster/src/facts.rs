@@ -1,5 +1,6 @@
-//! The facts that a node states in gossip so that others can place matches and copies. A node of an earlier version states only
-//! [`LOAD`] and [`FULL`].
+//! The facts that a node states in gossip so that others can place matches and copies.
+//!
+//! A node states each of them also if this build reads it nowhere, because nodes of 0.4.0 take a peer without them for an earlier release.
 //!
 //! Invariant: gossip carries nothing about players, so nothing in it grows with their number. It has a node's state, groups and facts,
 //! such as its version, its client URL and its coarse load.
@@ -98,7 +99,7 @@ impl Headroom {
         pressure: 0,
     };
 
-    /// The headroom that a member states in gossip. A member of an earlier version counts as unlimited until it is full.
+    /// The headroom that a member states in gossip. It counts as unlimited until its facts have arrived.
     pub fn of(member: &Member) -> Self {
         let stated = member.facts.get(HEADROOM).and_then(|text| {
             let mut numbers = text
@@ -112,15 +113,7 @@ impl Headroom {
                 pressure: next()?,
             })
         });
-        let matches = if member.facts.contains_key(FULL) {
-            0
-        } else {
-            Self::UNLIMITED.matches
-        };
-        stated.unwrap_or(Self {
-            matches,
-            ..Self::UNLIMITED
-        })
+        stated.unwrap_or(Self::UNLIMITED)
     }
 }
 
@@ -138,12 +131,7 @@ impl fmt::Display for Headroom {
 
 /// Whether a member has the memory for another copy.
 pub fn has_room_for_copies(member: &Member) -> bool {
-    let refusal = if member.facts.contains_key(HEADROOM) {
-        NO_COPIES
-    } else {
-        FULL
-    };
-    !member.facts.contains_key(refusal)
+    !member.facts.contains_key(NO_COPIES)
 }
 
 /// A zone or a region as nodes compare it: letter case and the space around it do not matter.
@@ -164,7 +152,7 @@ pub fn store_distance_fact(stated: Option<Duration>, measured: Duration) -> Stri
     stated.filter(holds).unwrap_or(measured).as_millis().to_string()
 }
 
-/// The round trip to the database that a member states. None for a node of 0.3.0.
+/// The round trip to the database that a member states. None until it has stated one.
 pub fn store_distance_of(member: &Member) -> Option<Duration> {
     let millis: u32 = member.facts.get(STORE_DISTANCE)?.parse().ok()?;
     Some(Duration::from_millis(millis.into()))
@@ -190,14 +178,6 @@ pub fn has_module(member: &Member, digest: &Digest) -> bool {
         .facts
         .get(MODULES)
         .is_some_and(|modules| modules.contains(&short(digest)))
-}
-
-/// Whether a member runs 0.3.0 or an earlier release.
-pub fn is_before_0_4(member: &Member) -> bool {
-    let version = member.facts.get("ver").map_or("", String::as_str);
-    ["0.1.", "0.2.", "0.3."]
-        .iter()
-        .any(|release| version.starts_with(release))
 }
 
 pub fn outdated_fact(names: &[String]) -> String {
@@ -228,6 +208,9 @@ mod tests {
         let [old, new, major] = ["0.9.7", "0.10.0-rc.1", "1.0.0"].map(|version| Release::parse(version).unwrap());
         assert!(old < new && new < major);
         assert_eq!(new.to_string(), "0.10.0");
-        assert_eq!([Release::parse(""), Release::parse("4"), Release::parse("a.b")], [None; 3]);
+        assert_eq!(
+            [Release::parse(""), Release::parse("4"), Release::parse("a.b")],
+            [None; 3]
+        );
     }
 }

@@ -221,7 +221,7 @@ impl Lineage {
     async fn mend(self: &Arc<Self>, sight: &Sight) -> Result<(), StoreError> {
         let store = self.context.store();
         let (rows, is_recorded) = (store.lost_rows(&self.has).await?, self.is_news(sight));
-        // Nodes of 0.3.0 count no commits, so a row may be the only evidence.
+        // A missing row is evidence of a loss, also if the counts of commits show none.
         let created_ms = rows.iter().map(|row| row.created_at_ms).min().filter(|_| !is_recorded);
         let found_ms = match sight.lacks.or(created_ms.zip(Some(self.position().written_at_ms))) {
             Some(span) => store.record_loss(sight, span, !is_recorded).await?,

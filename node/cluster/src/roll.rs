@@ -27,7 +27,7 @@ use self::regions::{Regions, Resident};
 pub use self::silent::{Silent, SilentNode};
 pub use self::solitude::Standing;
 use self::solitude::{Sighting, Solitude};
-use crate::facts::{ROLL, ROLL_FINE, ROLL_OVERDUE};
+use crate::facts::{ROLL, ROLL_FINE, ROLL_OVERDUE, Release};
 use crate::member::{LocalMember, life_of, may_answer};
 use crate::turns::Turns;
 
@@ -116,10 +116,10 @@ impl LocalMember {
         self.roll.0.lock().departures
     }
 
-    /// Whether a node of an earlier version is a member.
+    /// Whether a ready member is of the previous release.
     pub fn has_older(&self) -> bool {
         let members = self.context.cluster().members().borrow().clone();
-        members.ready().any(|member| !member.facts.contains_key(ROLL))
+        members.ready().any(|member| Release::of(member) < Release::CURRENT)
     }
 
     fn concern(&self) -> Concern {

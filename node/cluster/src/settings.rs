@@ -2,7 +2,7 @@
 //! it: nodes differ during every rolling change.
 //!
 //! Each node states one fact for each section in which it has such settings: a digest of them all, then one for each key if they fit. A node
-//! of an earlier version states none, and is left out.
+//! whose facts have not arrived is left out.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_and_nodes_are_named_and_an_older_node_is_left_out() {
+    fn keys_and_nodes_are_named_and_a_node_without_facts_is_left_out() {
         let usual = stated("modules.vault.namespace = 'bank'\nbackend.gates = 'door'");
         let odd = stated("backend.gates = 'door'\nbackend.keys_for = '1d'");
         assert_eq!(said(&[usual.clone(), Facts::new(), usual.clone()]), [""; 0]);

@@ -28,9 +28,7 @@ use rookery_store::{Cas, Configuration, CreateMatchError, MatchKind, MatchRow, M
 
 use super::matches::Matches;
 use super::start_record;
-use crate::declared::{Declared, Kind};
 use crate::modules::{Published, unavailable};
-use crate::replication::{ignores_join_gate, lacks_passwords};
 
 /// How long another node may take to start a match. On first use this includes compiling the module.
 const START_WITHIN: Duration = Duration::from_secs(20);
@@ -122,7 +120,6 @@ impl Matches {
         self.check_room()?;
         let mut row = self.new_row(&published, params, creator);
         if let Some(hash) = &request.password {
-            self.check_passwords_are_known()?;
             row.limits = start_record::locked_limits_text(self.context.config(), hash);
         }
         let row = NewRow {
@@ -133,15 +130,6 @@ impl Matches {
             ..row
         };
         self.create_row(published, row).await
-    }
-
-    fn check_passwords_are_known(&self) -> Result<(), Refusal> {
-        let members = self.context.cluster().members().borrow().clone();
-        let Some(older) = members.ready().find(|member| lacks_passwords(member)) else {
-            return Ok(());
-        };
-        let message = "rooms can have passwords once all nodes are of 0.4.0 or later";
-        Err(Refusal::new(ErrorCode::Unavailable, message).with("node", older.peer.node.as_str()))
     }
 
     fn new_row(&self, published: &Published, params: Bytes, creator: Option<PlayerId>) -> NewRow {
@@ -158,10 +146,7 @@ impl Matches {
             invited: "[]".into(),
             creator,
             private: false,
-            owner: self.owner_for(
-                published,
-                creator.and_then(|_| self.place_here()).unwrap_or_else(|| self.place()),
-            ),
+            owner: creator.and_then(|_| self.place_here()).unwrap_or_else(|| self.place()),
             backup: None,
             quick_key: None,
             creator_alive_max: Some(self.context.config().limits.created_per_player),
@@ -319,13 +304,9 @@ impl Matches {
         Err(Refusal::new(ErrorCode::Unavailable, message))
     }
 
-    /// The node that was chosen for a new match, or this one if the other would seat players without the module's gate.
-    pub fn owner_for(&self, published: &Published, chosen: NodeLife) -> NodeLife {
-        let is_older = (self.member.find(&chosen.name)).is_some_and(|member| ignores_join_gate(&member));
-        match is_older && Declared::of(&published.manifest).has(Kind::Gate, "join") {
-            true => self.context.local().clone(),
-            false => chosen,
-        }
+    /// Returns `chosen`, because every node of a cluster can run every module. It remains for programs that call it.
+    pub fn owner_for(&self, _published: &Published, chosen: NodeLife) -> NodeLife {
+        chosen
     }
 
     /// This node, if it is far from the database and less than half loaded. On another one the creator would wait three round trips longer.
@@ -374,13 +355,7 @@ impl Matches {
             .or_else(|| self.place_beside(from))
     }
 
-    /// Whether this node cannot run the match, because it has a password.
-    pub(super) fn is_too_old_for(&self, row: &MatchRow, node: &NodeName) -> bool {
-        self.member.find(node).is_some_and(|member| lacks_passwords(&member))
-            && start_record::password_of(row).is_some()
-    }
-
-    pub(super) fn place_among(&self, fits: impl Fn(&NodeName) -> bool) -> Option<NodeName> {
+    fn place_among(&self, fits: impl Fn(&NodeName) -> bool) -> Option<NodeName> {
         let mut candidates = self.candidates();
         candidates.retain(|candidate| fits(&candidate.node.name));
         choose(&candidates).map(|node| node.name)

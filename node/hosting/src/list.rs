@@ -77,8 +77,6 @@ impl Matches {
         let mut found = self.gather(query, ASK_WITHIN).await;
         found.truncate(limit);
         let cursor = found.get(limit - 1).map(|last| last.target.to_string());
-        // Nodes of 0.3.0 ignore the filter.
-        found.retain(|listed| query.joinable.is_none_or(|wanted| wanted == listed.joinable));
         (found, cursor)
     }
 

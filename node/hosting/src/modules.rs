@@ -9,6 +9,7 @@
 //! one of them. Both are checked here, on the bytes that were read, whatever the store says of them.
 
 mod boards;
+mod compatibility;
 mod current;
 mod heads;
 pub mod precompile;
@@ -39,6 +40,7 @@ use rookery_store::{ModuleLimits, ModulePut, ModuleRemoval, ModuleRow, NewModule
 use tokio::sync::{Notify, OnceCell, oneshot};
 
 pub use self::boards::refusal as refusal_of_boards;
+pub use self::compatibility::OlderNodes;
 use self::serving::Serving;
 use crate::declared::Declared;
 
@@ -82,15 +84,6 @@ pub struct Checked {
     pub new: NewModule,
     /// Its leaderboards.
     pub declared: Definitions,
-}
-
-/// The names of the nodes that are of earlier versions, by what they lack.
-#[derive(Debug, Clone, Default)]
-pub struct OlderNodes {
-    /// These have no synced state either.
-    pub without_backend: Vec<String>,
-    pub without_join_gate: Vec<String>,
-    pub without_large_memory: Vec<String>,
 }
 
 /// What a module is loaded for.
@@ -361,28 +354,7 @@ impl Modules {
     /// `too_large`, `module.unsigned`, `module.invalid` with the reason, `module.too_many`, or `unavailable`. Nothing
     /// was stored, unless the store did not answer. Publishing the same bytes again is no error.
     pub async fn publish(&self, publication: Publication) -> Result<Module, Refusal> {
-        self.publish_among(publication, &[]).await
-    }
-
-    /// Publishes a component in a cluster in which these nodes can run neither synced state nor a backend.
-    ///
-    /// # Errors
-    /// As [`Modules::publish`]; `module.invalid` also for a module with either while there are such nodes.
-    pub async fn publish_among(&self, publication: Publication, older: &[String]) -> Result<Module, Refusal> {
-        let older = OlderNodes {
-            without_backend: older.to_vec(),
-            without_join_gate: older.to_vec(),
-            without_large_memory: older.to_vec(),
-        };
-        self.publish_beside(publication, &older).await
-    }
-
-    /// Publishes a component in a cluster with these nodes of earlier versions.
-    ///
-    /// # Errors
-    /// As [`Modules::publish`]; `module.invalid` also for a module that one of them cannot run.
-    pub async fn publish_beside(&self, publication: Publication, older: &OlderNodes) -> Result<Module, Refusal> {
-        let published = self.take_in(publication, older).await;
+        let published = self.take_in(publication).await;
         let outcome = match &published {
             Ok(_) => Publishing::Taken,
             Err(refusal) => match refusal.code {
@@ -401,7 +373,7 @@ impl Modules {
     ///
     /// # Errors
     /// `too_large`, `module.unsigned`, `module.invalid` with the reason, or `unavailable`.
-    pub async fn check(&self, publication: Publication, older: &OlderNodes) -> Result<Checked, Refusal> {
+    pub async fn verify(&self, publication: Publication) -> Result<Checked, Refusal> {
         let Publication { component, signature } = publication;
         let Rules { keys, bytes_max, .. } = &self.inner.rules;
         if component.len() as u64 > *bytes_max {
@@ -436,23 +408,6 @@ impl Modules {
         if module.has_backend() && !faults.is_empty() {
             return Err(Refusal::new(ErrorCode::ModuleInvalid, UNUSABLE).with("reason", faults.join("; ")));
         }
-        let needs = [
-            (module.has_join_gate(), "the gate `join`", &older.without_join_gate),
-            (module.schema().is_some(), "synced state", &older.without_backend),
-            (module.has_backend(), "a backend", &older.without_backend),
-            (
-                module.initial_memory_bytes() > 64 << 20,
-                "an initial memory above 64 MiB",
-                &older.without_large_memory,
-            ),
-        ];
-        if let Some((_, what, older)) = needs.iter().find(|(has_it, _, older)| *has_it && !older.is_empty()) {
-            let reason = format!(
-                "it has {what}, which these nodes cannot run: {}. Upgrade them, and publish it again",
-                older.join(", ")
-            );
-            return Err(Refusal::new(ErrorCode::ModuleInvalid, UNUSABLE).with("reason", reason));
-        }
         let manifest = module.manifest();
         let new = NewModule {
             digest,
@@ -476,8 +431,8 @@ impl Modules {
             .or_insert_with(|| Arc::new(OnceCell::new_with(Some(module.clone()))));
     }
 
-    async fn take_in(&self, publication: Publication, older: &OlderNodes) -> Result<Module, Refusal> {
-        let Checked { module, new, declared } = self.check(publication, older).await?;
+    async fn take_in(&self, publication: Publication) -> Result<Module, Refusal> {
+        let Checked { module, new, declared } = self.verify(publication).await?;
         let (manifest, limits) = (module.manifest(), &self.inner.rules.limits);
         let put = self.inner.store.put_module_with(&new, *limits, &declared).await;
         let put = put.map_err(|error| unavailable(&error))?;

@@ -111,8 +111,6 @@ impl Matches {
             Some(to) => to,
             None => self
                 .place_moving(&owner, backup, &row.digest)
-                .filter(|to| !self.is_too_old_for(&row, to))
-                .or_else(|| self.place_among(|to| *to != owner && !self.is_too_old_for(&row, to)))
                 .ok_or_else(|| Refusal::new(ErrorCode::Unavailable, "there is no other node that takes matches"))?,
         };
         if to == owner {
@@ -168,10 +166,6 @@ async fn try_hand_over(
         .await
         .map_err(|error| unavailable(&error))?;
     let row = row.ok_or_else(|| Refusal::new(ErrorCode::MatchNotFound, "there is no such match"))?;
-    if matches.is_too_old_for(&row, to) {
-        let message = format!("the match has a password, which {to} is too old to check");
-        return Err(Refusal::new(ErrorCode::Unavailable, message));
-    }
     prepare_on(matches, to, row.digest).await?;
     let is_capturable = matches
         .executor

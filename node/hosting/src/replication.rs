@@ -4,8 +4,8 @@
 //! An owner's machine lives with its room (`owner::primary`), and reaches others through [`Replicator`]. The machines of this node's copies
 //! are in `copies`. `choice` says where backups go, `rows` asks the database for both, `transfer` carries large messages, and `hosting::promotion` makes a match of a copy.
 //!
-//! A match is created without a backup, and gets its first one as it gets every later one: snapshot, acknowledgement, swap. A node of a
-//! version that states no format of ours in gossip gets no copies. Matches move to and from it by their saved state (`moving`).
+//! A match is created without a backup, and gets its first one as it gets every later one: snapshot, acknowledgement, swap. A node
+//! that states no formats in gossip gets no copies. Matches move to and from it by their saved state (`moving`).
 
 mod ahead;
 mod choice;
@@ -118,6 +118,7 @@ impl Replicator {
         context.spawn(Arc::clone(self).ask_rows(promote));
         context.spawn(Arc::clone(self).watch_members());
         context.spawn(Arc::clone(self).compare_copies());
+        // Nodes of 0.4.0 read each of these, and take a peer that lacks one for an earlier release.
         if let Err(error) = context.cluster().set_fact(
             FORMATS,
             &format!("{FORMAT},{FORMAT_PACKED},{RECORDS_2},{RECORDS_3},{RECORDS_4},{SYNCED_STATE},{IMAGE_PARTS}"),
@@ -434,15 +435,10 @@ impl PrimaryIo for Replicator {
 
     fn send_next_snapshot(&self, to: &NodeLife, place: (MatchId, u64, u64), room: CapturedRoom, known: KnownPages) {
         let (match_id, epoch, at) = place;
-        let member = self.parts.member.find(&to.name);
-        let takes_parts = member.as_ref().and_then(|member| states(member, IMAGE_PARTS)) == Some(true);
-        let format = member
-            .and_then(|member| common_format(member.facts.get(FORMATS)?))
-            .unwrap_or(FORMAT);
         self.transfers.send(to, room.bytes(), move || {
             let mut pages = Vec::new();
-            let mut snapshot = Box::new(room.encode_noting(format, |page| pages.push(page)));
-            let body = match takes_parts.then(|| known.cut(&snapshot.image, &pages)).flatten() {
+            let mut snapshot = Box::new(room.encode_noting(FORMAT_PACKED, |page| pages.push(page)));
+            let body = match known.cut(&snapshot.image, &pages) {
                 Some(image) => {
                     snapshot.image.clear();
                     ReplicationBody::NextSnapshot { at, snapshot, image }
@@ -461,15 +457,11 @@ impl PrimaryIo for Replicator {
     }
 
     fn find_backup(&self, except: Option<&NodeLife>) -> BackupChoice {
-        self.choose_backup(None, 0, except, |_| true)
+        self.choose_backup(None, 0, except)
     }
 
     fn find_backup_for(&self, module: Digest, bytes: u64, except: Option<&NodeLife>) -> BackupChoice {
-        self.choose_backup(Some(module), bytes, except, |_| true)
-    }
-
-    fn find_backup_for_locked(&self, module: Digest, bytes: u64, except: Option<&NodeLife>) -> BackupChoice {
-        self.choose_backup(Some(module), bytes, except, |node| !self.is_before_0_4(node))
+        self.choose_backup(Some(module), bytes, except)
     }
 
     fn keep_copy(&self, next: &NodeLife, match_id: MatchId, epoch: u64, room: CapturedRoom) -> bool {
@@ -477,75 +469,18 @@ impl PrimaryIo for Replicator {
         true
     }
 
-    fn is_older(&self, node: &NodeLife) -> bool {
-        let member = self.parts.member.find(&node.name);
-        let stated = member.as_ref().and_then(|member| member.facts.get(FORMATS));
-        !stated.is_some_and(|stated| stated.split(',').any(|format| format == RECORDS_2))
-    }
-
-    fn is_before_0_3(&self, node: &NodeLife) -> bool {
-        let member = self.parts.member.find(&node.name);
-        member.is_none_or(|member| states(&member, RECORDS_3) != Some(true))
-    }
-
-    fn is_before_0_4(&self, node: &NodeLife) -> bool {
-        let member = self.parts.member.find(&node.name);
-        member.is_none_or(|member| states(&member, RECORDS_4) != Some(true))
-    }
-
     fn is_store_up(&self) -> bool {
         *self.parts.context.store().up().borrow()
     }
 }
 
-/// Whether a member is of a version that cannot run matches with synced state. One whose formats have not arrived yet is taken to be new.
+/// Whether a member states formats without that of synced state. No node that can share a cluster with this one does.
 pub fn lacks_synced_state(member: &Member) -> bool {
-    states(member, SYNCED_STATE) == Some(false)
+    let stated = member.facts.get(FORMATS);
+    stated.is_some_and(|stated| !stated.split(',').any(|format| format == SYNCED_STATE))
 }
 
-/// Whether a member is of a version whose matches take all mail, whatever their manifests accept.
-pub fn ignores_accepts(member: &Member) -> bool {
-    states(member, RECORDS_3) == Some(false)
-}
-
-/// Whether a member is of a version that seats players without the gate `join`.
-pub fn ignores_join_gate(member: &Member) -> bool {
-    states(member, RECORDS_3) == Some(false)
-}
-
-/// Whether a member is of a version that knows no passwords of rooms.
-pub(crate) fn lacks_passwords(member: &Member) -> bool {
-    states(member, RECORDS_4) == Some(false)
-}
-
-/// Whether a member is too old to stream a match to an audience.
-pub fn lacks_audiences(member: &Member) -> bool {
-    lacks_passwords(member)
-}
-
-/// Whether a member has this among its formats; none if they have not arrived.
-fn states(member: &Member, format: &str) -> Option<bool> {
-    Some(member.facts.get(FORMATS)?.split(',').any(|stated| stated == format))
-}
-
+/// False for a node that takes no part in replication, and for one whose facts have not arrived.
 fn takes_copies(member: &Member) -> bool {
-    member
-        .facts
-        .get(FORMATS)
-        .is_some_and(|stated| common_format(stated).is_some())
-}
-
-/// The newest of a node's formats that this one writes.
-fn common_format(stated: &str) -> Option<u32> {
-    let formats = stated.split(',').filter_map(|format| format.parse().ok());
-    formats.filter(|format| matches!(*format, FORMAT | FORMAT_PACKED)).max()
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn a_node_gets_the_newest_format_that_both_know() {
-        let chosen = ["1", "1,2,r2", "2,3", "3", ""].map(super::common_format);
-        assert_eq!(chosen, [Some(1), Some(2), Some(2), None, None]);
-    }
+    member.facts.contains_key(FORMATS)
 }

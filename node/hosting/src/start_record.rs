@@ -12,8 +12,7 @@ pub fn limits_text(config: &Config) -> String {
     serde_json::to_string(&limits(config)).expect("limits are plain numbers")
 }
 
-/// The limits of a match with a password, as text for its row: `[limits, hash]`. Nodes of 0.3.0 would let everybody in, and cannot start
-/// a match from it.
+/// The limits of a match with a password, as text for its row: `[limits, hash]`.
 pub(crate) fn locked_limits_text(config: &Config, hash: &str) -> String {
     serde_json::to_string(&(limits(config), hash)).expect("numbers and a text")
 }

@@ -1,5 +1,5 @@
 //! How matches survive their owners: this node renews its lease, takes over matches of nodes whose lease has run out,
-//! and hands its own back when it stops. This is the driver. When the lease holds is decided in `cluster::lease`, and who
+//! and hands its own back when it stops. This is the driver. When the lease holds is decided in `ownership::lease`, and who
 //! may take over what in the store's statements.
 //!
 //! Invariant: a match is taken over by one compare-and-swap in the store, under the next epoch, and only after its
@@ -222,6 +222,6 @@ pub(crate) async fn hand_back_around(matches: &Arc<Matches>, last: impl Future<O
         last_saves::add_images(matches, until).await;
     }
     matches.context.store().release_node(matches.context.local()).await?;
-    // The last node of a cluster leaves no row that names a backup: a version without replication would never take it over.
+    // The last node of a cluster leaves no row that names a backup.
     dissolve_dead_pairs(matches).await
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use rookery_base::metrics::ReleaseOutcome;
 use rookery_boxed::boxed;
-use rookery_hosting::modules::{Checked, OlderNodes, Publication, refusal_of_boards, unavailable};
+use rookery_hosting::modules::{Checked, Publication, refusal_of_boards, unavailable};
 use rookery_protocol::Digest;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_store::releases::{Activation, ActivationRefusal, ReleaseRow};
@@ -64,7 +64,7 @@ impl Deployer {
     ) -> Result<Checked, Refusal> {
         let component = chunks::read_whole(self.context.store(), digest, chunks).await?;
         let publication = Publication { component, signature };
-        let checked = self.modules.check(publication, &OlderNodes::default()).await?;
+        let checked = self.modules.verify(publication).await?;
         self.modules.keep(&checked.module);
         Ok(checked)
     }
@@ -118,7 +118,6 @@ impl Deployer {
         catalog: &Catalog,
         hung_up: &CancellationToken,
     ) -> Result<Option<Activated>, Refusal> {
-        self.nodes.check_versions()?;
         let (row, release) = order.target(catalog)?;
         let mut outcome = Activated {
             number: row.number,

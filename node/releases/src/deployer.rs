@@ -88,7 +88,6 @@ impl Deployer {
 
     /// Checks a release as far as that is possible without its chunks, and tells which of them to upload.
     pub async fn plan(&self, request: PlanRequest) -> Result<Plan, Refusal> {
-        self.nodes.check_versions()?;
         let candidate = self.admit(request.manifest, request.signatures).await?;
         let catalog = self.releases.read().await?;
         let changes = self.compare(&catalog, &candidate.manifest, &candidate.settings).await?;

@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use rookery_cluster::context::NodeContext;
-use rookery_cluster::facts::is_before_0_4;
 use rookery_cluster::peers::Peers;
 use rookery_gossip::{Member, MemberState};
 use rookery_protocol::NodeName;
-use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 
 use crate::manifest::Component;
@@ -37,16 +36,6 @@ impl Nodes {
         own?.facts.get("ep").cloned()
     }
 
-    /// Refuses while there are nodes that would run a release's modules without its page and its settings.
-    pub(crate) fn check_versions(&self) -> Result<(), Refusal> {
-        let older = self.live(is_before_0_4);
-        if older.is_empty() {
-            return Ok(());
-        }
-        let message = format!("releases need 0.4.0 on every node: upgrade {} first", listed(&older));
-        Err(Refusal::new(ErrorCode::Forbidden, message))
-    }
-
     /// Has the other nodes compile a module, and returns why some have not.
     pub(crate) async fn prepare(&self, module: &Component, signature: Option<String>) -> Vec<(NodeName, Refusal)> {
         let request = PeerRequest::PrepareRelease {
@@ -54,7 +43,7 @@ impl Nodes {
             chunks: module.content.chunks.to_vec(),
             signature,
         };
-        let mut others = self.live(|_| true);
+        let mut others = self.live();
         others.retain(|node| *node != self.context.local().name);
         let answers = self.ask(others, &request, COMPILED_WITHIN).await.into_iter();
         answers
@@ -65,10 +54,7 @@ impl Nodes {
     /// Has all nodes load the releases, and returns their remarks.
     pub(crate) async fn load(&self) -> Vec<String> {
         let mut said = BTreeMap::<String, Vec<NodeName>>::new();
-        for (node, answer) in self
-            .ask(self.live(|_| true), &PeerRequest::LoadReleases, LOADED_WITHIN)
-            .await
-        {
+        for (node, answer) in self.ask(self.live(), &PeerRequest::LoadReleases, LOADED_WITHIN).await {
             let remarks = match answer {
                 Ok(PeerAnswer::ReleasesLoaded(remarks)) => remarks,
                 Ok(_) | Err(_) => {
@@ -108,9 +94,9 @@ impl Nodes {
         answers.into_iter().flatten().collect()
     }
 
-    fn live(&self, fits: fn(&Member) -> bool) -> Vec<NodeName> {
+    fn live(&self) -> Vec<NodeName> {
         let members = self.context.cluster().members().borrow().clone();
-        let live = members.iter().filter(|member| is_live(member) && fits(member));
+        let live = members.iter().filter(|member| is_live(member));
         live.filter_map(|member| member.peer.node.as_str().parse().ok())
             .collect()
     }

@@ -269,7 +269,7 @@ impl Node {
         let publish =
             |cluster: &Cluster, key: &str, value: &str| cluster.set_fact(key, value).context("cannot state a fact");
         publish(&cluster, "ep", &registration.client)?;
-        publish(&cluster, "ver", env!("CARGO_PKG_VERSION"))?;
+        publish(&cluster, rookery_cluster::facts::VERSION, env!("CARGO_PKG_VERSION"))?;
         publish(
             &cluster,
             rookery_cluster::facts::RELAYS,

@@ -403,7 +403,7 @@ impl Matchmaker {
     }
 
     /// A player's properties with their rating, if the queue has a board. The node that forms the matches reads the rating of each
-    /// member again. One of 0.1.0 does not, and gets this number in place of the client's.
+    /// member again.
     async fn own_properties(&self, queue: &Queue, player: PlayerId, stated: &str) -> Result<String, Refusal> {
         let rated = self.with_ratings(queue, &[(player, stated)]).await;
         let rated = rated.map_err(|error| unavailable(&error))?;

@@ -10,8 +10,7 @@
 //!
 //! Two players between whom there is a block see each other as offline.
 //!
-//! A match's id admits its holder, so only seats in public matches are tracked. Older nodes show every match that an entry names, and
-//! name private ones in their own entries: a match is shown only if its entry says that it is public.
+//! A match's id admits its holder, so only seats in public matches are tracked.
 //!
 //! The invariant of a watch: the answer to it and the pushes that follow have every change, without a gap.
 
@@ -52,7 +51,7 @@ impl PlayerStatus {
         // The text breaks a tie, so that all nodes come to the same result.
         let status = facts().max_by_key(|fact| (fact.status_at, &fact.status));
         let match_id = facts()
-            .filter(|fact| fact.target.is_some() && fact.is_target_public)
+            .filter(|fact| fact.target.is_some())
             .max_by_key(|fact| (fact.target_at, fact.target));
         Self {
             online: !sightings.is_empty(),

@@ -1,7 +1,7 @@
 //! Parked matches: the images that a node leaves behind when it stops, for any node to resume.
 //!
 //! Parking and resuming are changes of ownership, one compare-and-swap each. Invariant: an image counts only while its match's row has the
-//! epoch that parking gave it. So it resumes once, and never after a node of 0.3.0 has taken the match over.
+//! epoch that parking gave it. So it resumes once, and never after the match has had another owner.
 
 use std::collections::BTreeSet;
 

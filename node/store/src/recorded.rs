@@ -55,7 +55,7 @@ pub struct StoredPiece {
     pub piece: Bytes,
 }
 
-/// A node of an earlier version marks the match of an erased player, and knows nothing of its recording.
+/// A match that is marked for an erased player counts as unrecorded, also if its recording is still there.
 const READ: Sql = in_list!(
     "select match_id, epoch, pieces, bytes, stopped from recorded_matches r where match_id",
     "and written_at <> 0 and (select 1 from erased_matches e where e.match_id = r.match_id) is null"

@@ -17,7 +17,7 @@ use super::{Store, StoreError};
 /// What a node writes into its row when it renews its lease.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
-    /// A node of an earlier version leaves the report of the life before it in the row.
+    /// An earlier version may have left the report of another life in the row.
     generation: u64,
     /// Whether the node hears any other node.
     pub hears: bool,
@@ -37,7 +37,7 @@ pub struct RollRow {
     pub silent_ms: u64,
     /// The number of its last renewal.
     pub renewal: u64,
-    /// None before its first renewal, and for a node of an earlier version.
+    /// None before its first renewal.
     pub report: Option<Report>,
     /// The witnesses that have given it up since.
     pub votes: Vec<NodeName>,

@@ -7,8 +7,7 @@ use rookery_protocol::client::{ServerMessage, WatchMessage, WatchRequest};
 use rookery_protocol::error::Refusal;
 use rookery_session::Session;
 
-use crate::audience::show::{Entrant, is_too_old};
-use crate::background::try_again;
+use crate::audience::show::Entrant;
 use crate::{Watching, gate, link};
 
 const GATE: &str = "watch";
@@ -41,9 +40,6 @@ impl Watching {
                 let row = link::find(&hub, &target).await?;
                 let delay_ms = gate::newest_delay_ms(&hub, &row, GATE).await?;
                 hub.unlock(&session, &row, password).await?;
-                if row.status.is_live() && is_too_old(&hub, &row.configuration.owner) {
-                    return Err(try_again("the match runs on a node of 0.3.0, which serves no audience"));
-                }
                 let roster = self.audiences.open(&session, &row, delay_ms).await?;
                 let granted = gate::ask(&self.backend, GATE, (&session, data), (&row, &roster)).await?;
                 self.audiences

@@ -110,10 +110,7 @@ impl Balancer {
         }
         survey.retain(|name, holdings| holdings.is_ready && members.iter().any(|life| life.name == *name));
         match members.iter().find(|life| !survey.contains_key(&life.name)) {
-            Some(life) => Err(not_now(format!(
-                "node {} is not ready, does not answer, or runs an earlier version",
-                life.name
-            ))),
+            Some(life) => Err(not_now(format!("node {} is not ready, or does not answer", life.name))),
             None => Ok(survey),
         }
     }

@@ -53,10 +53,6 @@ impl Operator {
         let owner = &row.configuration.owner.name;
         match self.parts.peers.ask(owner, &request, time + PROFILED_WITHIN).await? {
             PeerAnswer::Profile(profile) => Ok(profile),
-            PeerAnswer::Refused(refusal) if refusal.code == ErrorCode::UnknownType => {
-                let message = format!("node {owner} runs the match, and its version takes no profiles");
-                Err(Refusal::new(ErrorCode::Unavailable, message))
-            }
             PeerAnswer::Refused(refusal) => Err(refusal),
             _ => Err(Refusal::new(
                 ErrorCode::Unavailable,

@@ -3,7 +3,7 @@
 use axum::body::Bytes;
 use rookery_hosting::create::CreateRequest;
 use rookery_protocol::client::Payload;
-use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::PeerRequest;
 
 use super::{Operator, VIEW_TIMEOUT};
@@ -27,14 +27,7 @@ impl Operator {
 
     pub(super) async fn send_signal(&self, target: &str, request: SignalRequest) -> Result<(), Refusal> {
         let data = request.data.get().to_owned();
-        let sent = self.order(target, |target| PeerRequest::Signal { target, data }).await;
-        sent.map_err(|refusal| match refusal.code {
-            ErrorCode::UnknownType => Refusal::new(
-                ErrorCode::Unavailable,
-                "the match is on a node of 0.1.0, which takes no signals: move it with `rookery match move`",
-            ),
-            _ => refusal,
-        })
+        self.order(target, |target| PeerRequest::Signal { target, data }).await
     }
 
     pub(super) async fn roll_back(&self, name: &str, request: RollbackRequest) -> Result<RolledBack, Refusal> {

@@ -35,8 +35,6 @@ impl Operator {
                 viewed.map_err(|_| unavailable("the node is stopping".into()))?
             }
             PeerAnswer::State(None) => Err(not_synced(&row.module)),
-            // A node that does not know the request runs no match with synced state.
-            PeerAnswer::Refused(refusal) if refusal.code == ErrorCode::UnknownType => Err(not_synced(&row.module)),
             PeerAnswer::Refused(refusal) => Err(refusal),
             _ => Err(unavailable(format!("the match is not running on {owner} just now"))),
         }

@@ -151,18 +151,16 @@ pub struct NodeView {
     pub region: Option<String>,
     /// None for the answering node itself, and before the first measurement.
     pub rtt_ms: Option<f64>,
-    /// Its round trip to the database; left out for a node of 0.3.0.
+    /// Its round trip to the database; left out until it has stated one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store_rtt_ms: Option<u64>,
-    /// How far the node's wall clock is ahead of the answering node's; negative if it is behind. None as for `rtt_ms`,
-    /// and for a node of an earlier version.
+    /// How far the node's wall clock is ahead of the answering node's; negative if it is behind. None as for `rtt_ms`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_ahead_ms: Option<i64>,
     /// Why the node is not ready.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// Whether the node itself reported its sessions and matches. If it did not, they are 0 here and unknown. A node of
-    /// an earlier version does not make that distinction.
+    /// Whether the node itself reported its sessions and matches. If it did not, they are 0 here and unknown.
     #[serde(default = "answered_by_default")]
     pub answered: bool,
     /// The latest version of the mesh's protocol that it understands.

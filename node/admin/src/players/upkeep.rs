@@ -79,7 +79,7 @@ fn note<T>(done: Result<T, StoreError>) -> Option<T> {
 }
 
 impl Players {
-    /// Also asks whether these players may be here: a node of an earlier version gives tokens to banned players.
+    /// Also asks whether these players may be here, in case this node has missed a ban or an erasure.
     async fn see(&self, players: &[PlayerId]) -> Result<(), StoreError> {
         for some in players.chunks(SEEN_AT_ONCE) {
             self.accounts.learn(self.store().barred_among(some).await?);

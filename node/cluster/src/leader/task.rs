@@ -34,7 +34,7 @@ const SWEPT_AT_ONCE: u32 = 10_000;
 /// Images deleted in one statement. One may have some MiB.
 const IMAGES_SWEPT_AT_ONCE: u32 = 32;
 
-/// How long the effects of a match are kept after its end. Nodes of 0.1.0 may repeat a line of chat after they have written the end.
+/// How long the effects of a match are kept after its end.
 const EFFECTS_FOR_MS: u64 = 10 * 60_000;
 
 /// How long the row of a node is kept that does not renew it, and that no live match names.

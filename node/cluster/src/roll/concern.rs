@@ -17,7 +17,7 @@ use crate::member::may_answer;
 pub(super) enum Concern {
     /// The nodes take turns to read the roll.
     None,
-    /// A node has just come, or is of a version that tells its witnesses nothing. The roll is read every second.
+    /// A node has just come. The roll is read every second.
     Unknown,
     /// Matches may lose their owner. The roll is read, and they are looked for, every second.
     Failing,

@@ -35,7 +35,7 @@ pub(super) struct Sighting {
     pub(super) stamp: u64,
     /// For how long it has not renewed its row while the store was up.
     pub(super) silent_ms: u64,
-    /// A node of an earlier version never steps back, so it counts as one that hears others.
+    /// A node that has written no report yet counts as one that hears others.
     pub(super) hears: bool,
 }
 

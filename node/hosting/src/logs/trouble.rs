@@ -72,7 +72,7 @@ impl Logs {
         let line = LogLine {
             at_us: self.context.unix_ms() * 1_000,
             level: "debug".into(),
-            // Only a node of 0.3.0 shows the line.
+            // The log leaves this line out. Its readers use `trouble`.
             text: format!("{} × {}", trouble.count, trouble.kind),
             failure: None,
             trouble: Some(Box::new(trouble)),

@@ -415,27 +415,6 @@ async fn what_has_no_room_is_compiled_by_its_first_use() {
 }
 
 #[tokio::test]
-async fn synced_state_and_a_backend_are_refused_while_a_node_cannot_run_them() {
-    let world = World::new();
-    let node = world.node("a", world.rules(&[])).await;
-    let among = async |component: &Bytes, older: &[String]| {
-        let (component, signature) = (component.clone(), None);
-        let published = node.publish_among(Publication { component, signature }, older).await;
-        published.map(|module| module.digest())
-    };
-    let arena = Bytes::from_static(include_bytes!("../../../../examples/arena/arena.wasm"));
-    let older = ["rook-1".to_owned()];
-    let (code, reason) = why(among(&arena, &older).await);
-    assert_eq!(code, ErrorCode::ModuleInvalid);
-    assert!(reason.contains("synced state") && reason.contains("rook-1"), "{reason}");
-    let backed = Bytes::from(Guest::new("backed").with_backend().component());
-    let (_, reason) = why(among(&backed, &older).await);
-    assert!(reason.contains("a backend") && reason.contains("rook-1"), "{reason}");
-    among(&component("duel", "1.0.0"), &older).await.unwrap();
-    among(&arena, &[]).await.unwrap();
-}
-
-#[tokio::test]
 async fn no_new_match_is_to_wait_for_a_large_first_version() {
     let world = World::new();
     let rules = || Rules {

@@ -28,7 +28,6 @@ use super::queue::{BATCHES_MAX, Queue, Taker};
 use super::shortfall;
 use crate::matches::Matches;
 use crate::modules::Purpose;
-use crate::replication::lacks_passwords;
 
 /// How often the list is read while matches are parked.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -165,11 +164,8 @@ async fn discard(matches: &Matches, void: &[ParkedEntry]) {
 
 fn takers(matches: &Matches) -> Vec<Taker> {
     let members = matches.context.cluster().members().borrow().clone();
-    // Parking came with the same version as passwords.
     let able = members.iter().filter(|member| {
-        matches!(member.state, MemberState::Joining | MemberState::Ready)
-            && !lacks_passwords(member)
-            && !member.facts.contains_key(facts::FULL)
+        matches!(member.state, MemberState::Joining | MemberState::Ready) && !member.facts.contains_key(facts::FULL)
     });
     able.filter_map(|member| {
         Some(Taker {

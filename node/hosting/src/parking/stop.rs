@@ -26,7 +26,6 @@ use super::queue::{BATCHES_MAX, is_full};
 use super::{image, shortfall};
 use crate::matches::Matches;
 use crate::moving::ready_life;
-use crate::replication::lacks_passwords;
 use crate::takeover::{hand_back_around, last_saves};
 
 /// The last quarter of the time, and at most this much, is left to the writes under way and to last calls.
@@ -81,16 +80,9 @@ impl Stop {
     /// Nodes that are told to stop together know of each other after this time.
     pub const TOGETHER_WITHIN: Duration = Duration::from_millis(300);
 
-    /// Whether a stop would park now. A node of 0.3.0, the version without passwords, would mark parked matches as lost.
+    /// Whether a stop would park now.
     pub fn parks(matches: &Matches) -> bool {
-        let has_older = matches
-            .context
-            .cluster()
-            .members()
-            .borrow()
-            .ready()
-            .any(lacks_passwords);
-        !matches.context.config().matches.parked_for.is_zero() && !matches.fence.is_sealed() && !has_older
+        !matches.context.config().matches.parked_for.is_zero() && !matches.fence.is_sealed()
     }
 
     /// Turns new sessions and matches away, and suspends the matches. Sockets are closed after this, so no match sees its players go.
@@ -188,7 +180,7 @@ impl Stop {
                     within_ms = left.as_millis() as u64,
                     "parking matches"
                 );
-                // A crash after the resume must not lead back to an older save, and a node of 0.3.0 reads only these.
+                // A crash after the resume must not lead back to an older save.
                 last_saves::write(&matches, Instant::now() + left / 3).await;
             } else {
                 retry.pause().await;

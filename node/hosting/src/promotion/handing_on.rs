@@ -114,8 +114,6 @@ impl Unstarted<'_> {
         });
         let lives = fit.filter_map(|member| life_of(&member.peer));
         let others = lives.filter(|life| life.name != context.local().name && replicator.can_copy_to(&life.name));
-        // The copy's journal may have any record of this version.
-        let others = others.filter(|life| !replicator.is_before_0_4(life));
         others.choose(&mut rand::rng()).filter(|_| !self.machine.is_swapping())
     }
 

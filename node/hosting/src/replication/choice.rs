@@ -15,16 +15,10 @@ use super::{Replicator, takes_copies};
 const REPLACED_AT_ONCE: usize = 8;
 
 impl Replicator {
-    pub(super) fn choose_backup(
-        &self,
-        module: Option<Digest>,
-        bytes: u64,
-        except: Option<&NodeLife>,
-        fits: impl Fn(&NodeLife) -> bool,
-    ) -> BackupChoice {
+    pub(super) fn choose_backup(&self, module: Option<Digest>, bytes: u64, except: Option<&NodeLife>) -> BackupChoice {
         let others = |state| {
             let mut others = self.candidates(state, module);
-            others.retain(|(life, _)| Some(life) != except && fits(life));
+            others.retain(|(life, _)| Some(life) != except);
             self.nearest(others)
         };
         match placement::choose_backup(others(MemberState::Ready), rand::random()) {

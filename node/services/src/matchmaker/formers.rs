@@ -92,8 +92,7 @@ impl Matchmaker {
     pub(super) async fn follow_pulse(self: Arc<Self>) {
         loop {
             let pulse = self.context.store().pulse(Sign::Tickets, PULSE_EVERY).await;
-            // A node of an earlier version does not announce a new ticket.
-            if pulse.as_ref().is_none_or(|pulse| pulse.mark > 0) || self.member.has_older() {
+            if pulse.as_ref().is_none_or(|pulse| pulse.mark > 0) {
                 self.formers.wake();
             }
             self.formers.0.lock().pulse = pulse;

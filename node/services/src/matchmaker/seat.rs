@@ -29,7 +29,7 @@ pub(super) async fn free(context: Arc<NodeContext>, peers: Peers, match_id: Matc
                 };
                 let owner = row.configuration.owner.name;
                 let answer = peers.ask(&owner, &request, ANSWERED_WITHIN).await;
-                // Refused: the player has joined and left, or the owner runs a version without this request.
+                // Refused: the player has joined and left.
                 if let Ok(PeerAnswer::Done | PeerAnswer::Refused(_)) = answer {
                     return;
                 }

@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout};
 
 use super::Matchmaker;
 
-/// The group of the nodes that serve backfill. Those of 0.1.0 are not in it.
+/// The group of the nodes that serve backfill.
 pub const GROUP: &str = "backfill";
 
 /// How often the node looks for matches that ask, and how often it repeats that there are some.

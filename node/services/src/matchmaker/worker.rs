@@ -231,7 +231,7 @@ impl Matchmaker {
         let regions = pool.regions_for(members().map(|(ticket, _)| ticket));
         Claim {
             game_match: NewMatch {
-                owner: self.matches.owner_for(published, self.matches.place_in(&regions)),
+                owner: self.matches.place_in(&regions),
                 ..self.matches.formed_row(published, &invited)
             },
             tickets,

@@ -98,19 +98,6 @@ fn the_last_match_joined_and_not_left_is_shown() {
 }
 
 #[test]
-fn a_match_that_an_older_node_names_is_not_shown() {
-    let mut older = sighting(1, None, 0);
-    (older.fact.target, older.fact.target_at) = (Some(game_match(1)), 200);
-    assert_eq!(PlayerStatus::of(std::slice::from_ref(&older)).match_id, None);
-
-    let (mut tracker, ana) = (PresenceTracker::default(), player(1));
-    done(|out| tracker.opened(ana, session(1), 2, out));
-    let fact = held(&done(|out| tracker.seated(100, ana, session(1), game_match(2), out))).clone();
-    let here = Sighting { attachment: 2, fact };
-    assert_eq!(PlayerStatus::of(&[older, here]).match_id, Some(game_match(2)));
-}
-
-#[test]
 fn the_last_status_set_anywhere_counts_and_is_kept_everywhere() {
     let here = sighting(1, Some("here"), 100);
     let there = sighting(2, Some("there"), 200);

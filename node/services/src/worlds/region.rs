@@ -13,7 +13,7 @@ use rookery_cluster::distance::is_clearly_nearer;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Site<'a> {
     pub(super) region: &'a str,
-    /// None for a node of 0.3.0.
+    /// None until the node has stated it.
     pub(super) store_distance: Option<Duration>,
     pub(super) zones: usize,
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use rookery_boxed::boxed;
-use rookery_cluster::facts::{is_before_0_4, region_of};
+use rookery_cluster::facts::region_of;
 use rookery_executor::room::INPUT_SLOWED;
 use rookery_gossip::Member;
 use rookery_hosting::create::CreateRequest;
@@ -45,8 +45,7 @@ const SEARCH_WITHIN: Duration = Duration::from_secs(20);
 /// nobody from the start.
 const UNUSABLE_MATCHES_MAX: u32 = 10;
 
-/// The pause after the first such match. It doubles each time. Nodes of earlier versions send all their calls to every
-/// match that opens, and give up after two or three seconds.
+/// The pause after the first such match. It doubles each time.
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
 
 /// How long the next round waits for players to join. Slower ones are missing in its list of matches, so a match may
@@ -389,10 +388,9 @@ impl QueueWorker {
             && member.regions().len() > 1
         {
             let is_near = |other: &Member| region_of(other) == own;
-            let is_asked = |other: &Member| is_near(other) && leads_back(other);
             let (mut near, survey) = tokio::join!(
                 matches.gather_from(&is_near, &query, LIST_WITHIN),
-                self.hub.survey_seats(&is_asked, &looking)
+                self.hub.survey_seats(&is_near, &looking)
             );
             near.retain(is_untried);
             if near.iter().map(room).sum::<usize>() >= calls.len() && !points_elsewhere(&survey) {
@@ -401,7 +399,7 @@ impl QueueWorker {
         }
         let (mut open, survey) = tokio::join!(
             matches.gather(&query, LIST_WITHIN),
-            self.hub.survey_seats(&leads_back, &looking)
+            self.hub.survey_seats(&|_| true, &looking)
         );
         open.retain(is_untried);
         (open, survey)
@@ -461,11 +459,6 @@ impl Drop for QueueWorker {
             self.hub.quick_queues.lock().remove(&self.criteria.key);
         }
     }
-}
-
-/// No search leads back to a match on a node of 0.3.0.
-fn leads_back(member: &Member) -> bool {
-    !is_before_0_4(member)
 }
 
 /// Whether a player has lately been in a match for which none of the asked nodes has answered.

@@ -1,7 +1,7 @@
 //! The short codes of private rooms.
 //!
-//! A code is its match's name. The store therefore keeps it unique among live matches and frees it when the match ends, and nodes of
-//! earlier versions find it as it is written. Codes are in upper case, and the names that clients choose are not.
+//! A code is its match's name. The store therefore keeps it unique among live matches and frees it when the match ends. Codes are in
+//! upper case, and the names that clients choose are not.
 
 use rookery_hosting::create::CreateRequest;
 use rookery_protocol::error::{ErrorCode, Refusal};

@@ -11,7 +11,7 @@ use futures_util::StreamExt;
 use rookery_boxed::boxed;
 use rookery_gossip::Member;
 use rookery_protocol::client::Role;
-use rookery_protocol::peer::seats::{FoundSeat, Hold, SeatSurvey};
+use rookery_protocol::peer::seats::{FoundSeat, SeatSurvey};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest, Standing};
 use rookery_protocol::{MatchId, PlayerId};
 use rookery_store::{MatchRow, StoreError};
@@ -123,15 +123,12 @@ impl Hub {
                 // This answer shows that the match runs there, so the next one has it.
                 if let Some(standing) = self.standing_at(&owner.name, row.id, player).await {
                     let request = PeerRequest::Seats { players: vec![player] };
-                    match self.parts.peers.ask(&owner.name, &request, ANSWERED_WITHIN).await {
-                        Ok(PeerAnswer::Seats(survey)) => {
-                            let seat = survey.seats.into_iter().find(|seat| seat.target == row.id);
-                            if seat.is_some() || standing != Standing::Seated {
-                                return seat;
-                            }
+                    let answer = self.parts.peers.ask(&owner.name, &request, ANSWERED_WITHIN).await;
+                    if let Ok(PeerAnswer::Seats(survey)) = answer {
+                        let seat = survey.seats.into_iter().find(|seat| seat.target == row.id);
+                        if seat.is_some() || standing != Standing::Seated {
+                            return seat;
                         }
-                        Ok(_) => return (standing == Standing::Seated).then(|| on_older_node(row, player)),
-                        Err(_) => {}
                     }
                 }
             } else if !row.is_saved() && !row.configuration.backup.clone().is_some_and(is_member) {
@@ -177,22 +174,5 @@ fn add(survey: &mut SeatSurvey, answer: PeerAnswer) {
             survey.is_partial |= part.is_partial;
         }
         _ => survey.is_partial = true,
-    }
-}
-
-/// A node of 0.3.0 only says that there is a seat.
-fn on_older_node(row: MatchRow, player: PlayerId) -> FoundSeat {
-    let hold = Hold {
-        role: Role::Player,
-        is_lapsed: false,
-        is_resumable: false,
-        via: None,
-    };
-    FoundSeat {
-        player,
-        target: row.id,
-        module: row.module,
-        quick_label: None,
-        hold,
     }
 }

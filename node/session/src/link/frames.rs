@@ -69,11 +69,6 @@ impl<L: Listener> MatchLink<L> {
             if !head.synced {
                 self.end_state(now_ms, frame.last);
             }
-            // The match has come from an owner that did not say whether it is public.
-            if head.public && self.head.as_ref().is_some_and(|before| !before.public) {
-                let seated = self.seats.values().filter(|local| !local.awaits_reset);
-                seated.for_each(|local| local.session.seated_in_public(self.match_id));
-            }
             self.head = Some(head);
         }
         for (seat, local) in &mut self.seats {

@@ -71,8 +71,6 @@ struct Node {
     uplink: Transport,
     down: VecDeque<(u64, DownFrame)>,
     clock_ms: u64,
-    /// The node has the previous version: its joins do not say when the client asked.
-    is_old: bool,
 }
 
 struct TabSimulation {
@@ -85,7 +83,7 @@ struct TabSimulation {
 }
 
 impl TabSimulation {
-    fn new(seed: u64, old: &[&str]) -> Self {
+    fn new(seed: u64) -> Self {
         let match_id = MatchId::from_u128(7);
         let owner = life("owner");
         let game = Match::create(echo(), StartRecord::new(match_id, echo(), seed, 0)).unwrap();
@@ -103,7 +101,6 @@ impl TabSimulation {
                 uplink: Transport::default(),
                 down: VecDeque::new(),
                 clock_ms: 1_000_000,
-                is_old: old.contains(&name),
             }
         };
         Self {
@@ -197,12 +194,7 @@ impl TabSimulation {
             }
             loop {
                 let due = node.uplink.queue.lock().pop_front_if(|(due_ms, _)| *due_ms <= now_ms);
-                let Some((_, mut up)) = due else { break };
-                if let UpBody::Join(request) = &mut up.body
-                    && node.is_old
-                {
-                    request.asked = None;
-                }
+                let Some((_, up)) = due else { break };
                 self.room.up(now_ms, &node.life, up, &mut Vec::new());
                 self.room.finish_busy(now_ms, &mut Vec::new());
             }
@@ -258,7 +250,7 @@ impl TabSimulation {
 fn whoever_asked_last_has_the_seat_whatever_the_clocks_of_the_nodes_say() {
     let (mut seated, mut lower) = (0, 0);
     for seed in seeds() {
-        let mut simulation = TabSimulation::new(seed, &[]);
+        let mut simulation = TabSimulation::new(seed);
         simulation.run();
         simulation.check_seats(seed);
         let last = &simulation.tabs[simulation.asked_last.unwrap()].1;
@@ -278,13 +270,4 @@ fn whoever_asked_last_has_the_seat_whatever_the_clocks_of_the_nodes_say() {
         is_one_seed || (seated > 20 && lower > 10),
         "too few seeds say anything: {seated}, {lower}"
     );
-}
-
-#[test]
-fn beside_gateways_of_the_version_before_one_connection_has_the_seat_and_knows_it() {
-    for seed in seeds() {
-        let mut simulation = TabSimulation::new(seed, &["b", "c"]);
-        simulation.run();
-        simulation.check_seats(seed);
-    }
 }

@@ -1,5 +1,5 @@
 //! Keeps banned players out of all rankings, without a cost to pages or counts: their scores get places aside, behind all periods of their
-//! board. Earlier versions take these for places like any other, so they too leave them out of pages, and keep the counts right.
+//! board.
 //!
 //! A commit gives each score that it changes the place that its owner's ban asks for. When a ban begins or ends, all scores of its player
 //! are settled in the same way. That keeps no state but its due time, so it may be cut off, and run on several nodes at once.

@@ -76,7 +76,7 @@ impl MatchStatus {
 /// The owner and backup of a match, and their epoch. Changes of ownership replace one configuration by another.
 pub type Configuration = rookery_ownership::row::Configuration<NodeLife>;
 
-/// The owner's generation in the row of a parked match. No life of a node has it, so to a node of 0.3.0 the owner is dead.
+/// The owner's generation in the row of a parked match. No life of a node has it.
 pub(crate) const PARKED_GENERATION: u64 = 0;
 
 /// A match's row.

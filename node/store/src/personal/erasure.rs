@@ -1,7 +1,7 @@
 //! Erases a player. One transaction writes the tombstone and deletes the account. Then the tables are walked in bounded transactions.
 //!
 //! The walk keeps no state: it may be cut off at any point, and repeated by any number of nodes at once. The tombstone says when it is
-//! due. It is made twice, the second time for what nodes of earlier versions, which know no tombstones, have written meanwhile.
+//! due. It is made twice, the second time a minute later, for anything that was written meanwhile.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};

@@ -18,7 +18,7 @@ const SEE: Sql = Sql {
                    for no key update skip locked))",
 };
 
-/// Whether the player `p` is a guest who has been away for $2 ms. Nodes of earlier versions write no `seen_at`, but refresh tokens. The
+/// Whether the player `p` is a guest who has been away for $2 ms. Earlier versions wrote no `seen_at`, only refresh tokens. The
 /// time of a ban does not count.
 macro_rules! is_expired {
     () => {

@@ -76,7 +76,7 @@ const fn account(sql: &'static str) -> Step {
 
 #[rustfmt::skip]
 pub const TABLES: &[Table] = &[
-    // The account. Nodes of earlier versions end its sessions for the revocations.
+    // The account, whose sign-ins are revoked.
     table("revocations", None, &[account(
         "insert into revocations (family, revoked_at) select family, now_ms from refresh_tokens, clock where player = $1
          on conflict do nothing",

@@ -1,7 +1,7 @@
 //! Recordings that their matches have asked to keep. `matches.kept_for` says for how long, and keeps the match's row.
 //!
 //! `written_at` of such a recording is [`KEPT`] plus the time at which it expires. So it comes after all others in the one index by which
-//! recordings expire and make room, also for nodes of 0.3.0.
+//! recordings expire and make room.
 
 use rookery_boxed::boxed;
 use rookery_protocol::MatchId;

@@ -1,7 +1,7 @@
 //! Stores until when each of a relation's tries counts.
 //!
 //! A row of `relations` has only their number and the time of its last change. That is enough for a single try, and for the rows that
-//! earlier versions write. Other times go into `relation_tries`, and hold while the relation's row is unchanged.
+//! earlier versions wrote. Other times go into `relation_tries`, and hold while the relation's row is unchanged.
 
 use rookery_protocol::PlayerId;
 use rookery_rules::relations::{Link, Target, Tries};

@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use rookery_backend::gates::Seats;
 use rookery_hosting::locate::Located;
-use rookery_hosting::replication::lacks_audiences;
 use rookery_protocol::client::{ServerMessage, WatchMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::audience::{Roster, STREAM};
@@ -66,13 +65,6 @@ pub(super) fn closed(end: &Over) -> Refusal {
         Over::Failed { .. } => over(MatchStatus::Failed, &[]),
         Over::Lost => over(MatchStatus::Lost, &[]),
     }
-}
-
-/// Whether a node could not read a subscription.
-pub(crate) fn is_too_old(hub: &Hub, owner: &NodeLife) -> bool {
-    hub.member()
-        .find(&owner.name)
-        .is_some_and(|member| lacks_audiences(&member))
 }
 
 impl Show {
@@ -220,9 +212,7 @@ impl Show {
                 delay_ms.store(newest.manifest.watch_delay_ms(), Ordering::Relaxed);
             }
         });
-        if !is_too_old(&self.hub, &self.feed.owner) {
-            (self.hub).send(&self.feed.owner, self.match_id, STREAM, UpBody::Watch(asked));
-        }
+        (self.hub).send(&self.feed.owner, self.match_id, STREAM, UpBody::Watch(asked));
         if self.feed.lacks_owner(now_ms) && self.lookup.is_none() {
             let (matches, match_id, stale) = (Arc::clone(self.hub.matches()), self.match_id, self.feed.epoch);
             let (reply, lookup) = oneshot::channel();

@@ -39,7 +39,7 @@ async fn a_queue_reads_ratings_from_its_board_whatever_clients_state_and_whichev
         builder = builder.set_on(0, &format!("queues.{queue}.skill.board"), board);
         builder = builder.set_on(0, &format!("queues.{queue}.skill.window"), 100);
     }
-    // The second node stores what clients state, as one of 0.1.0 does. It is away until the first has the queue's lease.
+    // The second node names no board, so it stores what clients state. It is away until the first has the queue's lease.
     let mut cluster = builder.start().await;
     let file = cluster.dir().join("match.ts");
     std::fs::write(&file, SCRIPT).unwrap();

@@ -35,7 +35,6 @@ pub(super) fn is_abandoned(listed: &ListedMatch) -> bool {
     listed.players > 0 && connected(listed) == 0
 }
 
-/// Nodes of earlier versions do not report how many are connected.
 fn connected(listed: &ListedMatch) -> u32 {
     listed.connected.unwrap_or(listed.players)
 }
