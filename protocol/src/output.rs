@@ -106,7 +106,7 @@ pub struct PublishedValue {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attachment {
     /// Rises with every connection that takes the seat: the owner assigns the next one a number above the last. The session's first proposal is
-    /// max(now in Unix milliseconds, the number in the resume token + 1); owners of earlier versions compare the proposals themselves.
+    /// max(now in Unix milliseconds, the number in the resume token + 1).
     pub number: u64,
     pub session: SessionId,
     pub node: NodeName,

@@ -139,7 +139,7 @@ pub enum UpBody {
     Confirm {
         last: u64,
     },
-    /// The gateway has watchers. Nodes of 0.3.0 do not know it.
+    /// The gateway has watchers.
     Watch(audience::Subscription),
 }
 
@@ -157,10 +157,10 @@ pub struct JoinRequest {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_following: bool,
     /// When the client asked. A gateway that sends this takes the attachment number that the owner assigns, and understands
-    /// [`Item::Contested`]. Gateways of earlier versions do not send it.
+    /// [`Item::Contested`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub asked: Option<Asked>,
-    /// The client was in the match before. An owner of an earlier version ignores it, and the answer has no [`Joined::since`].
+    /// The client was in the match before. The answer has [`Joined::since`] if all that it has missed is still kept.
     ///
     /// [`Joined::since`]: crate::output::Joined::since
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -168,11 +168,10 @@ pub struct JoinRequest {
     /// The gateway understands [`Item::Step`] and [`Item::Snapshot`]. Others get no seat in a match with synced state.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub syncs: bool,
-    /// What the module's gate `join` has said. Gateways up to 0.2.0 do not send it, and understand neither [`Item::AskGate`] nor
-    /// [`Item::Dismissed`].
+    /// What the module's gate `join` has said. Owners of 0.4.0 take a join without it for one of an earlier release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gate: Option<admission::GateVerdict>,
-    /// Gateways up to 0.3.0 do not send it, and do not understand [`Item::AskPassword`].
+    /// Owners of 0.4.0 take a join without it for one of an earlier release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub terms: Option<admission::JoinTerms>,
 }
@@ -275,13 +274,12 @@ pub struct DownFrame {
     #[serde(rename = "h", default, skip_serializing_if = "Option::is_none")]
     pub head: Option<Arc<MatchHead>>,
     /// The seats that the stream serves, whenever it starts or starts again. Each comes with the `seq` behind which the owner has attached
-    /// it again on the gateway's report, or with 0. Owners of earlier versions do not say it.
+    /// it again on the gateway's report, or with 0.
     #[serde(rename = "v", default, skip_serializing_if = "Option::is_none")]
     pub served: Option<Box<[(Seat, u64)]>>,
     #[serde(rename = "i")]
     pub items: Vec<Item>,
-    /// Why the match is paused. Such a frame has no items and is outside the order of the stream; gateways of earlier versions take it for an empty
-    /// one.
+    /// Why the match is paused. Such a frame has no items and is outside the order of the stream.
     #[serde(rename = "w", default, skip_serializing_if = "Option::is_none")]
     pub waits: Option<String>,
     /// How fast the clients of these seats are to make their paced inputs, in thousandths.
@@ -298,7 +296,7 @@ pub struct MatchHead {
     /// Whether the module has synced state.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub synced: bool,
-    /// Whether strangers may be shown the match's id. Owners up to 0.2.0 do not say, and their matches count as private.
+    /// Whether strangers may be shown the match's id.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub public: bool,
 }
@@ -370,7 +368,7 @@ pub enum Item {
         seq: u64,
         n: u64,
         values: Vec<PublishedValue>,
-        /// Who sits in the match. Owners of earlier versions do not say it.
+        /// Who sits in the match.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         players: Vec<PlayerInfo>,
     },
@@ -391,7 +389,6 @@ pub enum Item {
 pub enum Over {
     Ended {
         result: Bytes,
-        /// Owners of earlier versions do not say it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         commits: Option<LastCommits>,
     },
@@ -461,7 +458,7 @@ pub enum PeerRequest {
     Disconnect { player: PlayerId, reason: String },
     /// A player was banned, unbanned or erased. A node that misses this reads it from the store within seconds.
     Access(players::PlayerAccess),
-    /// These sign-ins were revoked. A node that misses this reads it from the store within seconds. Nodes of 0.3.0 do not know it.
+    /// These sign-ins were revoked. A node that misses this reads it from the store within seconds.
     SignedOut { families: Vec<String> },
     /// Drain: move everything away and leave the cluster within this time.
     Drain { deadline_ms: u64 },
@@ -475,7 +472,7 @@ pub enum PeerRequest {
     },
     /// Whether this player has a seat in a match that the receiver runs, or where they were transferred from there.
     Standing { target: MatchId, player: PlayerId },
-    /// The seats that these players have in the receiver's matches. Nodes of 0.3.0 do not know it.
+    /// The seats that these players have in the receiver's matches.
     Seats { players: Vec<PlayerId> },
     /// What a player who has the outputs up to `since` has missed of a match that has lately ended on the receiver.
     LastView {
@@ -573,7 +570,6 @@ pub enum Shed {
 pub enum MoveCause {
     Drain,
     Rebalance,
-    /// Also the default for handovers from nodes of an earlier version, which send no cause.
     #[default]
     Operator,
 }
@@ -633,7 +629,6 @@ pub struct ListQuery {
     pub limit: u32,
     /// Only those that `match.quick` may use: joinable, with room, of this digest.
     pub quick: Option<Digest>,
-    /// Nodes of 0.3.0 ignore it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub joinable: Option<bool>,
 }
@@ -716,7 +711,7 @@ pub struct PresenceFact {
     pub target: Option<MatchId>,
     #[serde(rename = "j", default)]
     pub target_at: u64,
-    /// Whether `target` is known to be public. Nodes up to 0.2.0 also name private matches.
+    /// Set with every `target`, because nodes of 0.4.0 show none without it.
     #[serde(rename = "p", default, skip_serializing_if = "std::ops::Not::not")]
     pub is_target_public: bool,
 }
@@ -834,7 +829,7 @@ pub struct MatchView {
     /// Why the match is paused, while it is: `store` or `backup`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits: Option<String>,
-    /// The version in the module's manifest. Owners of earlier versions do not say it.
+    /// The version in the module's manifest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

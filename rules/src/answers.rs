@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::commit::Receipt;
 
-/// A failure is kept as a refusal whose reason begins like this, because nodes of 0.2.0 can read no other kind of receipt.
+/// A failure is kept as a refusal whose reason begins like this. Stored receipts have no kind of their own for it.
 const FAILED: &str = "the call has failed: ";
 
 /// Who waits for the answer of a call.
@@ -74,7 +74,7 @@ impl Asker {
             Self::Player(Some(origin)) => Failed::of(first)
                 .is_some_and(|failed| failed.session == Some(origin.session) || failed.at_ms < origin.opened_at_ms),
             Self::Player(None) | Self::Operator => false,
-            // Nodes of 0.2.0 keep the refusals of hooks.
+            // Release 0.2.0 has stored the refusals of hooks.
             Self::Service => matches!(first, Receipt::Refused(_)),
         }
     }

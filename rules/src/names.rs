@@ -29,7 +29,7 @@ pub fn fold(name: &str) -> String {
 }
 
 /// The keys in lower case that have this folded form, itself among them: with `ß` for `ss`, and with `ς` at the ends of words. Releases
-/// up to 0.2.0 store and look for such keys.
+/// up to 0.2.0 have stored such keys.
 pub fn spellings(folded: &str) -> BTreeSet<String> {
     let mut all = BTreeSet::from([folded.to_owned()]);
     let places: Vec<usize> = folded

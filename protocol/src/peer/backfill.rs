@@ -12,7 +12,7 @@ pub struct Invitee {
     pub party: Option<String>,
     /// The ticket's properties, a JSON object as text.
     pub properties: String,
-    /// Nodes of 0.1.0 neither write nor keep it.
+    /// None in what 0.1.0 has stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ticket: Option<InviteeTicket>,
 }

@@ -25,7 +25,7 @@ pub struct LastView {
     pub values: Vec<PublishedValue>,
     /// The whole synced state, of which the gateway shows the seat its part.
     pub snapshot: Option<Bytes>,
-    /// The latest inputs up to `n` that had no effect, each with the reason. Nodes of 0.3.0 name none.
+    /// The latest inputs up to `n` that had no effect, each with the reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failed: Vec<(u64, String)>,
 }

@@ -19,7 +19,7 @@ pub enum MailWord {
     NotHere {
         target: MatchId,
         sender: MatchId,
-        /// The message's number; 0 from nodes of an older version, which do not send it.
+        /// The message's number.
         #[serde(default)]
         number: u64,
     },
@@ -43,7 +43,7 @@ pub struct MailMessage {
     pub held: u64,
     #[serde(rename = "b")]
     pub body: MailBody,
-    /// What kind of match `from` is. Nodes of 0.2.0 do not say.
+    /// What kind of match `from` is.
     #[serde(rename = "s", default, skip_serializing_if = "Option::is_none")]
     pub sender: Option<MailSender>,
 }

@@ -18,7 +18,9 @@ pub const FORMAT: u32 = 1;
 /// The same, but the ring of recent outputs in a [`Snapshot`] has a compact encoding.
 pub const FORMAT_PACKED: u32 = 2;
 
-/// Stated beside the formats by a node that replays the signal `match.ending` and amendments. Others get neither.
+/// This and the next four are stated by every node that takes copies, because nodes of 0.4.0 read them.
+///
+/// Stated beside the formats by a node that replays the signal `match.ending` and amendments.
 pub const RECORDS_2: &str = "r2";
 
 /// Stated beside the formats by a node that replays the module of a transfer and skipped random numbers, and honours `accepts`.
@@ -70,7 +72,7 @@ pub enum ReplicationBody {
     Yield {
         last: u64,
         cause: MoveCause,
-        /// The owner keeps a copy as of this place, and offers to be the next backup. An earlier version takes over without one.
+        /// The owner keeps a copy as of this place, and offers to be the next backup.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         keeps_copy: bool,
     },

@@ -38,7 +38,7 @@ impl GroupRow {
         if !name.contains(|c| is_visible(c) && !is_modifier(c)) {
             return Err(BadGroup::Name);
         }
-        // Nodes of 0.2.0 look for the key in lower case, so that is stored wherever all namesakes find it.
+        // Every release stores the key in lower case, wherever all namesakes find it.
         let lower_case = Self::key_of(&name);
         let folded = fold(&lower_case);
         let name_key = spellings(&folded).take(&lower_case).unwrap_or(folded);

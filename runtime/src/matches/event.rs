@@ -73,10 +73,10 @@ pub enum Event {
     Arrive {
         stamp: Stamp,
         traveller: TransferredPlayer,
-        /// The module of the match that they left. Nodes of 0.2.0 ignore it, and would call the guest without it.
+        /// The module of the match that they left. Records of 0.2.0 lack it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         module: Option<String>,
-        /// The next seat, for those who read a recording without replaying it. Nodes of 0.3.0 neither write nor need it.
+        /// The next seat, for those who read a recording without replaying it. Records of 0.3.0 lack it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         seat: Option<Seat>,
     },
@@ -134,9 +134,8 @@ pub enum Event {
     /// Outputs and requests of this call are discarded.
     Save,
     /// The host changes timers and published values in the name of the match logic, or refuses mail. No guest call.
-    /// Nodes of 0.1.0 cannot read it.
     Amend(Box<Amendment>),
-    /// Seats are reserved for players whom the match asked for. No guest call. Nodes of 0.1.0 cannot read it.
+    /// Seats are reserved for players whom the match asked for. No guest call.
     Reserve(Vec<Invitee>),
 }
 
@@ -184,22 +183,22 @@ pub struct Amendment {
     pub published: Vec<(Option<Seat>, String, Option<Bytes>)>,
     pub label: Option<Vec<(String, String)>>,
     pub joinable: Option<bool>,
-    /// Moves the random generator past all that a failed call may have drawn. Nodes of 0.2.0 ignore it, and would draw other numbers.
+    /// Moves the random generator past all that a failed call may have drawn.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skips_random: bool,
-    /// Whether rows of the synced state are told apart from now on. Nodes of 0.2.0 ignore it, and never do.
+    /// Whether rows of the synced state are told apart from now on. A match of 0.2.0 begins without.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tells_rows_apart: Option<bool>,
-    /// Whether the guest may use the short forms of `put`, `past` and inputs from now on. Nodes of 0.3.0 ignore it, and never allow them.
+    /// Whether the guest may use the short forms of `put`, `past` and inputs from now on. A match of 0.3.0 begins without.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub takes_short_forms: Option<bool>,
-    /// Mail that the match does not accept. Nodes of 0.2.0 ignore it, which changes neither their outputs nor their hash.
+    /// Mail that the match does not accept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<Stamp>,
-    /// The last failed call was a player's fault, and does not count towards the end of the match. Nodes of 0.3.0 would count it.
+    /// The last failed call was a player's fault, and does not count towards the end of the match.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub excuses_failure: bool,
-    /// The seat and number of an input that is used up without a call. Nodes of 0.3.0 would still wait for it.
+    /// The seat and number of an input that is used up without a call.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub skipped_input: Option<(Seat, u64)>,
 }
@@ -228,13 +227,13 @@ pub enum Topic {
         player: PlayerId,
         reason: LeaveReason,
     },
-    /// A seat was reserved for a player whom the match asked for. Nodes of 0.1.0 cannot read it.
+    /// A seat was reserved for a player whom the match asked for.
     InviteeAdded(Box<Invitee>),
-    /// The last call, after the event that ended the match. Nodes of 0.1.0 cannot read it.
+    /// The last call, after the event that ended the match.
     MatchEnding {
         reason: String,
     },
-    /// The number of watchers without a seat. Nodes of 0.3.0 cannot read it.
+    /// The number of watchers without a seat.
     Audience {
         watchers: u32,
     },
@@ -266,7 +265,7 @@ pub struct Occupant {
     pub role: Role,
     pub team: Option<u32>,
     pub attachment: Attachment,
-    /// The seat whose grace period has run out. Nodes of 0.3.0 ignore it, and would call the guest without it.
+    /// The seat whose grace period has run out. Records of 0.3.0 lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous_seat: Option<Seat>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -62,7 +62,7 @@ const RETURNED_BYTES_MAX: usize = 512 << 10;
 /// The first byte of an encoded part. The encoding has field names, so a new field with a default needs no new version.
 const ENCODING_VERSION: u8 = 1;
 
-/// The same encoding, for a match with a password. Nodes of 0.3.0 would let everybody in, and cannot continue a match from it.
+/// The same encoding, for a match with a password.
 const ENCODING_LOCKED: u8 = 2;
 
 /// Limits for values of a part that was decoded. No match reaches them, and sums of values below them do not overflow.
@@ -185,10 +185,10 @@ pub struct HostPart {
     /// The guest has run since it last put its tables.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_state_stale: bool,
-    /// A row that was deleted and set again is a new one, and its past follows its own changes. Nodes of 0.2.0 do neither, and drop this field.
+    /// A row that was deleted and set again is a new one, and its past follows its own changes. False in what 0.2.0 has stored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) tells_rows_apart: bool,
-    /// The guest may put patches and ask for the past of several rows, and gets inputs as records. Nodes of 0.3.0 drop this field.
+    /// The guest may put patches and ask for the past of several rows, and gets inputs as records. False in what 0.3.0 has stored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) takes_short_forms: bool,
 }
@@ -461,12 +461,12 @@ impl HostPart {
         self.state.as_deref()
     }
 
-    /// Whether the rows of the synced state are told apart; false while they are known by their keys alone, as on a node of 0.2.0.
+    /// Whether the rows of the synced state are told apart; false while they are known by their keys alone, as in a match that 0.2.0 has stored.
     pub fn tells_rows_apart(&self) -> bool {
         self.tells_rows_apart
     }
 
-    /// Whether the guest may use the short forms of `put`, `past` and inputs, which a node of 0.3.0 lacks.
+    /// Whether the guest may use the short forms of `put`, `past` and inputs, which a match that 0.3.0 has stored lacks.
     pub fn takes_short_forms(&self) -> bool {
         self.takes_short_forms
     }

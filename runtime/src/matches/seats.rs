@@ -28,7 +28,7 @@ pub struct SeatState {
     /// The player was transferred here, and their connection has not arrived yet.
     #[serde(default)]
     pub is_unclaimed: bool,
-    /// How the player has found the seat. Nodes of 0.3.0 drop it.
+    /// How the player has found the seat. None in what 0.3.0 has stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub via: Option<Via>,
 }

@@ -1,5 +1,5 @@
 //! The module of a match that sends mail or a player, as the receiver gets it. It travels in the arguments that match.wit has, and only
-//! to a module that asks for it. Every other module is called as nodes of 0.2.0 call it.
+//! to a module that asks for it. Every other module is called as 0.2.0 called it.
 
 use rookery_protocol::MatchId;
 

@@ -102,7 +102,7 @@ impl Manifest {
         StepRule::of_manifest(&self.extra, self.tick_hz).ok().flatten()
     }
 
-    /// The schema of its inputs. With one that this version does not know, the module gets JSON, as it does on a node of 0.3.0.
+    /// The schema of its inputs. With one that this version does not know, the module gets JSON.
     pub(super) fn inputs(&self) -> Option<InputSchema> {
         let text = self
             .value(inputs::MANIFEST_KEY)

@@ -1,6 +1,6 @@
 //! The smooth fields of a table over the last steps, for lag compensation. Only the owner has them.
 //!
-//! A replay computes the past again, so what a node of 0.2.0 has recorded or gets as a backup needs that version's results
+//! A replay computes the past again, so what 0.2.0 has recorded needs that version's results
 //! ([`Replica::past_by_table`]). Both kinds rest on the same samples, which are kept and dropped as that version does it.
 
 use std::collections::VecDeque;
@@ -160,7 +160,7 @@ fn way<'a>((from_ms, from): (u64, &'a [u32]), next: Option<(u64, &'a [u32])>, at
     (from, to, (1.0 - (to_ms as f64 - at_ms) / span_ms).max(0.0))
 }
 
-/// The ages as far as the smooth fields tell them. A node of 0.2.0 writes none.
+/// The ages as far as the smooth fields tell them. Snapshots of 0.2.0 have none.
 fn ages_by_words(before: Option<&Sample>, at_ms: u64, keys: &Arc<[Key]>, words: &[u32]) -> Vec<Age> {
     let age = |index| {
         let (before, at, width) = (before?, before?.find(keys, index)?, words.len() / keys.len());

@@ -1,8 +1,8 @@
 //! A whole replica as bytes: for a gateway that begins to follow, and with the history as a part of its match.
 //!
 //! A version, the schema, `seq` and time, the seats as in a step, the tables as in a view, each row's last movement, and maybe the histories.
-//! It is stored in databases and recordings, so a change needs a new version. The ages of the histories come last, where nodes of 0.2.0
-//! neither read nor write them. A snapshot for a gateway may be followed by the schema of the inputs, which nodes of 0.3.0 ignore.
+//! It is stored in databases and recordings, so a change needs a new version. The ages of the histories come last, and snapshots of 0.2.0
+//! lack them. A snapshot for a gateway may be followed by the schema of the inputs.
 
 use std::fmt;
 use std::sync::Arc;

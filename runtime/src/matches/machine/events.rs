@@ -79,7 +79,7 @@ impl Match {
                     return CallResult::Stale;
                 }
                 let n = u32::try_from(*n).unwrap_or(u32::MAX);
-                // A node of 0.3.0 passes JSON, which leaves another memory.
+                // In records of 0.3.0 the guest got JSON, which leaves another memory.
                 let inputs = self.module.inputs().filter(|_| self.part().takes_short_forms);
                 let record = inputs.and_then(|inputs| inputs.record(data));
                 let data = record.as_ref().map_or(&data[..], |record| record.as_bytes());

@@ -1,6 +1,6 @@
 //! The players whose grace period has run out, so that they get their team again when they come back.
 //!
-//! Invariant: no event depends on them. The owner reads them, and puts what it decides into the join. So recordings and nodes of 0.3.0,
+//! Invariant: no event depends on them. The owner reads them, and puts what it decides into the join. So recordings of 0.3.0,
 //! which keep none, replay alike.
 
 use rookery_protocol::client::Role;
