@@ -37,7 +37,7 @@ play_memory() {
 bench_memory() {
     local who
     compare rookery
-    : "${rounds:=1}" "${seconds:=600}" "${write:=yes}"
+    : "${rounds:=1}" "${seconds:=600}"
     warmup=0
     ((seconds >= 20)) || seconds=20
     for ((round = 1; round <= rounds; round++)); do
@@ -48,16 +48,13 @@ bench_memory() {
             seconds=$((seconds < 80 ? seconds : 80)) warmup=2 play "$who" matches-old
         done
     done
-    {
-        head_of_rows 'resident memory'
-        row 'a node with nothing on it' memory empty_mib MiB most:40
-        row "1,000 players, after $((seconds / 10)) s of echo" memory early_mib MiB
-        row "after $seconds s" memory late_mib MiB
-        # Resident memory is never quite the same twice.
-        row 'the later figure over the earlier one' memory grown × most:1.03
-        row 'a match of 2,000 that have ticked for longer than a minute, at 20 Hz' matches-old kib_per_match KiB "most:$idle_match_kib"
-        row 'its tick, with recording: CPU' matches-old server_cpu_us_per_tick µs before:cost
-        machine
-    } >"$scratch/table"
-    publish memory <"$scratch/table"
+    head_of_rows 'resident memory'
+    row 'a node with nothing on it' memory empty_mib MiB most:40
+    row "1,000 players, after $((seconds / 10)) s of echo" memory early_mib MiB
+    row "after $seconds s" memory late_mib MiB
+    # Resident memory is never quite the same twice.
+    row 'the later figure over the earlier one' memory grown × most:1.03
+    row 'a match of 2,000 that have ticked for longer than a minute, at 20 Hz' matches-old kib_per_match KiB "most:$idle_match_kib"
+    row 'its tick, with recording: CPU' matches-old server_cpu_us_per_tick µs before:cost
+    machine
 }

@@ -57,8 +57,6 @@ bench_node() {
         beside 'create and join: p50' create p50_ms ms
         beside 'create and join: p99' create p99_ms ms
         beside "create and join: the server's core" create server_cpu_percent %
-        beside 'most players at 10 Hz in rooms of 10 with a p99 below 50 ms' most most_players ''
-        [[ -z $generator_full ]] || printf '\nThe generator had no more time for more players: %s.\n' "$generator_full"
         ((${#runtimes[@]} == 0)) || peer_versions
         machine
     } >"$scratch/table"

@@ -31,11 +31,10 @@ build() {
 prepare_servers() {
     local file tools=(machine) with_server=(-p rookery --bin rookery)
     case $mode in
-        node | scale) tools+=(baseline) ;;
-        hostile | calls | passwords | restart | boards | writes) tools+=("$mode") ;;
+        node) tools+=(baseline) ;;
+        hostile | restart) tools+=("$mode") ;;
         datagrams) tools+=(baseline datagrams) ;;
         scripts) tools+=(runtime messages) ;;
-        physics) [[ $only == memory ]] || tools+=(messages) ;;
     esac
     if [[ -z $binaries ]]; then
         [[ $profile != dist ]] || { scripts/dist "${dist_options[@]}" || die "the server was not built"; with_server=(); }
@@ -167,8 +166,8 @@ server_ticks() {
 others_max=0
 note_others() {
     local busy own ms=$(($(date +%s%3N) - $3)) others
-    # A run that failed at once says nothing, and several cores are shared with the generator.
-    ((ms > 1000)) && [[ $server_cores != *,* ]] || return 0
+    # A run that failed at once says nothing.
+    ((ms > 1000)) || return 0
     busy=$(($(busy_ticks) - $1)) own=$(($(server_ticks) - $2))
     others=$(((busy - own) * 1000 / ms))
     ((others <= others_max)) || others_max=$others
@@ -178,8 +177,6 @@ note_others() {
 load() {
     local who=$1 name=$2 code=0 busy own began
     shift 2
-    # Where the server has both cores, the generator shares them.
-    [[ $name != *-two ]] || local server_cores=0,1 client_cores=0,1
     start "$who" "$name"
     [[ $name != *-tls ]] || local -x url=https://${url##*://} SSL_CERT_FILE=$scratch/cert.pem
     busy=$(busy_ticks) own=$(server_ticks) began=$(date +%s%3N)
@@ -213,7 +210,7 @@ udp_packets() { awk '/^Udp: [0-9]/ { print $5 }' /proc/net/snmp; }
 can_play() {
     case $1.$2 in
         rookery.* | before.* | memory.* | alone.paced) ;;
-        baseline.matches* | baseline.create* | baseline.echo-in-* | baseline.*-two) return 1 ;;
+        baseline.matches* | baseline.create*) return 1 ;;
         baseline.*) ;;
         *.echo | *.fanout | *.crowd) ;;
         *) return 1 ;;
@@ -244,39 +241,12 @@ play_rounds() {
         say "round $round of $rounds"
         weigh_machine
         for name in "$@"; do
-            [[ $name == most || -n ${scenario[$name]-} ]] || die "there is no scenario $name, only most ${!scenario[*]}"
+            [[ -n ${scenario[$name]-} ]] || die "there is no scenario $name, only ${!scenario[*]}"
             for who in $(in_turn "$round" "${contenders[@]}"); do
-                if [[ $name == most ]]; then
-                    play_most "$who"
-                elif can_play "$who" "$name"; then
-                    play "$who" "$name"
-                fi
+                ! can_play "$who" "$name" || play "$who" "$name"
             done
         done
     done
-}
-
-# play_most WHO: how many players at 10 Hz in rooms of 10, all to all, a server carries with a p99 below 50 ms, in steps of 250. A round
-# begins with what the last one found. Where the generator's core is full, the server may carry more.
-declare -A most=([baseline]=2000 [rookery]=2000 [before]=1500)
-generator_full=
-play_most() {
-    local who=$1 players=${most[$1]:-500} found=0 line='' busy
-    # Whether the server carries `players`. That it fails under too many is no complaint.
-    carries() {
-        load "$who" most fanout --connections "$players" --room-size 10 --rate 10 --seconds 4 --warmup 3 || return 1
-        at_most "$(json_figure "$line" p99_ms)" 50
-    }
-    if carries; then
-        while found=$players players=$((players + 250)) && ((players <= 6000)) && carries; do :; done
-        busy=$(json_figure "$line" client_cpu_percent)
-        at_most "${busy:-0}" 97 || [[ $generator_full == *"${heading[$who]}"* ]] || generator_full+="${generator_full:+, }${heading[$who]}"
-    else
-        while players=$((players - 250)) && ((players > 0)) && ! carries; do :; done
-        found=$players
-    fi
-    most[$who]=$((found > 250 ? found : 250))
-    echo "{\"most_players\":$found}" >"$scratch/$who.most.$round"
 }
 
 # The scenarios of --only, or else those of the command.

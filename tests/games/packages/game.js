@@ -38,19 +38,3 @@ export function played(name, version, Scene, library) {
     }
   };
 }
-
-/** It makes a step for each message, and says where one body is. */
-export function measured(name, Scene, library) {
-  return class {
-    static manifest = { name };
-    static schema = State;
-    static transient = ["WebAssembly", "scene"];
-    state = { steps: 0, bodies: newRows() };
-    scene = new Scene(library);
-
-    message(ctx, from) {
-      this.scene.step(this.state.bodies);
-      ctx.send(from, this.state.bodies[50].x);
-    }
-  };
-}
