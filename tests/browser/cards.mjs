@@ -5,9 +5,10 @@ import { readdirSync } from "node:fs";
 import { createServer } from "node:http";
 import path from "node:path";
 import { json } from "node:stream/consumers";
+import { freePort } from "../rig/addresses.mjs";
 import { Decoder } from "./decoder.mjs";
 import { ARRIVE_MS, eventually, expect, play, Tab } from "./stage.mjs";
-import { freePort, Workshop } from "./workshop.mjs";
+import { Workshop } from "./workshop.mjs";
 
 const ECHO = path.resolve("examples/echo/echo.wasm");
 const CARD = /\b(?:[2-9JQKA]|10)[SHCD]\b/g;

@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { createRequire } from "node:module";
 import path from "node:path";
-import { Cluster } from "../games/cluster.mjs";
+import { Cluster } from "../rig/cluster.mjs";
 import { ConsoleTab } from "./console/tab.mjs";
 import { ARRIVE_MS, eventually, expect, play } from "./stage.mjs";
 import { Workshop } from "./workshop.mjs";
@@ -22,16 +22,15 @@ const TOKEN = "the token of the console's test";
 /** A double would round it. */
 const LARGE = "18446744073709551615";
 
-const variablesOf = (name) => ({
-  ROOKERY_CLUSTER__PROFILE: "lan",
-  ROOKERY_LIMITS__MATCH_FAILURES: "2",
-  ROOKERY_LIMITS__INPUTS: "10000/s burst 10000",
-  ROOKERY_MODULES__TABLE__RECORD: "all",
-  ROOKERY_MATCHES__EMPTY_AFTER: "10m",
-  ROOKERY_QUEUES__DUEL__MODULE: "table",
-  ROOKERY_WORLDS__CASINO__ZONES__HALL: "table",
-  ...(name === "node-1" && { ROOKERY_OPS__TOKEN: TOKEN }),
-});
+const SETTINGS = {
+  "cluster.profile": "lan",
+  "limits.match_failures": "2",
+  "limits.inputs": "10000/s burst 10000",
+  "modules.table.record": "all",
+  "matches.empty_after": "10m",
+  "queues.duel.module": "table",
+  "worlds.casino.zones.hall": "table",
+};
 
 /** Builds three versions of the game. The last one refuses what was saved after two bets. */
 async function build(shop) {
@@ -44,7 +43,7 @@ async function build(shop) {
 }
 
 async function guest(node, name) {
-  const game = new Rookery(`http://${node.client}`, { WebSocket, learnNodes: false });
+  const game = new Rookery(node.url, { WebSocket, learnNodes: false });
   game.on("error", () => {});
   await game.guest(name);
   return game;
@@ -65,9 +64,11 @@ async function proxy(node) {
 await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second: dir, out }) => {
   const { check } = stage;
   const shop = new Workshop(binary, dir);
-  const [cluster, [v1, v2, v3]] = await Promise.all([Cluster.start(path.resolve(binary), shop.dir, variablesOf), build(shop)]);
+  const cluster = await Cluster.ofThree({ binary: path.resolve(binary), dir: shop.dir, settings: SETTINGS });
   const [one, two, three] = cluster.nodes;
-  const live = async () => (await two.ask("/v1/matches")).matches;
+  one.settings["ops.token"] = TOKEN;
+  const [[v1, v2, v3]] = await Promise.all([build(shop), cluster.start()]);
+  const live = async () => (await two.ask("GET", "matches")).matches;
   const tab = await stage.tab("root");
   const { page } = tab;
   const faults = [];
@@ -89,11 +90,11 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
 
   const [rook, troll] = [await guest(one, "Rook"), await guest(two, `Jay ${MARKUP}`)];
   const seated = async (name) => {
-    const { match } = await two.ask("/v1/matches", { module: "table", name });
+    const { match } = await two.ask("POST", "matches", { module: "table", name });
     await rook.join(match);
     await troll.join(match);
     await rook.request("match.send", { match, data: { bet: 20, says: "I raise" } });
-    const events = async () => (await two.ask(`/v1/matches/${match}`)).usage.events;
+    const events = async () => (await two.ask("GET", `matches/${match}`)).usage.events;
     const before = await events();
     await eventually("a tick comes between the bets", async () => (await events()) > before);
     await troll.request("match.send", { match, data: { bet: 35, says: MARKUP } });
@@ -103,11 +104,11 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
   const semifinal = await seated("semifinal");
   // Failures count against the match only once the inputs of all its players fail.
   for (const game of [troll, rook, troll]) await game.request("match.send", { match: semifinal, data: { fails: `no such card: ${MARKUP}` } }).catch(() => {});
-  await eventually("the match fails", async () => (await two.ask(`/v1/matches/${semifinal}`)).record);
+  await eventually("the match fails", async () => (await two.ask("GET", `matches/${semifinal}`)).record);
   for (const [game, line] of [[rook, "Good game"], [troll, `Cheap gold at ${MARKUP}`]]) await (await game.channel("room:lobby")).say(line);
   await troll.request("storage.put", { collection: "profile", key: "motto", value: { [MARKUP]: MARKUP } });
   await troll.request("function.call", { module: "table", function: "win", data: MARKUP });
-  const trollId = (await two.ask("/v1/players?query=Jay")).players[0].player;
+  const trollId = (await two.ask("GET", "players?query=Jay")).players[0].player;
 
   await check("a live match shows its state as each seat sees it, its seats, its label and its log", async () => {
     await tab.go("matches");
@@ -126,7 +127,7 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
   });
 
   await check("a recording that the node has forgotten is replaced once, and not for each request", async () => {
-    const recording = async (query = "") => (await two.ask(`/v1/timelines/${final}/outline${query}`)).recording;
+    const recording = async (query = "") => (await two.ask("GET", `timelines/${final}/outline${query}`)).recording;
     const first = await recording("?recording=forgotten");
     await eventually("the match goes on", async () => (await recording()) !== first);
     expect((await recording("?recording=forgotten")) === first, "it is another one");
@@ -135,7 +136,7 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
   await check("the focus and what was typed outlast live updates, and a hidden tab asks nothing", async () => {
     await tab.go("matches");
     await page.getByLabel("Module").pressSequentially("ta");
-    await two.ask("/v1/matches", { module: "table", name: "late" });
+    await two.ask("POST", "matches", { module: "table", name: "late" });
     await tab.shows("late");
     await page.keyboard.type("ble");
     expect((await page.getByLabel("Module").inputValue()) === "table", "the field has lost the focus or its text");
@@ -175,9 +176,9 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
       await Promise.all(Array.from({ length: 100 }, () => rook.request("match.send", { match, data: { bet: 1, says: "again" } })));
     }
     await rook.request("match.send", { match, data: { bet: 1, says: "the last word" } });
-    await eventually("all bets are made", async () => (await two.ask(`/v1/matches/${match}`)).label.says === "the last word");
-    await two.ask(`/v1/matches/${match}/end`, {});
-    await eventually("the match is over", async () => (await two.ask(`/v1/matches/${match}`)).record?.recorded);
+    await eventually("all bets are made", async () => (await two.ask("GET", `matches/${match}`)).label.says === "the last word");
+    await two.ask("POST", `matches/${match}/end`, {});
+    await eventually("the match is over", async () => (await two.ask("GET", `matches/${match}`)).record?.recorded);
     await tab.go("matches?tab=recorded");
     await inspect("matches-recorded", /marathon\s+table\s+ended.*KiB/s);
     await tab.follow("marathon");
@@ -201,7 +202,7 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
     await inspect("dialog", /version/, "dialog [role=alert]");
     tab.forgiveRefusal(409);
     await page.keyboard.press("Escape");
-    expect((await two.ask("/v1/content/items/sword")).value === "theirs", "the other change is lost");
+    expect((await two.ask("GET", "content/items/sword")).value === "theirs", "the other change is lost");
 
     await tab.go(`players/${trollId}?tab=storage`);
     await inspect("player-storage", MARKUP, "main table");
@@ -278,7 +279,7 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
       ["boards", "boards", "winnings"],
       ["board-after-ban", "boards/table/winnings", "No scores."],
       ["jobs", "jobs", MARKUP],
-      ["job", `jobs/${(await two.ask("/v1/jobs?state=failed")).jobs[0].id}`, `"${MARKUP}"`],
+      ["job", `jobs/${(await two.ask("GET", "jobs?state=failed")).jobs[0].id}`, `"${MARKUP}"`],
       ["schedules", "jobs?tab=schedules", "0 3 * * *"],
       ["audit", "audit", /support\s+PUT \S+\/ban.*Sells gold <img/s],
       ["cluster", "cluster", "Busy cores"],
@@ -305,15 +306,15 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
     }
     await stranger.close();
     expect(statuses.length >= 2 && statuses.every((status) => [401, 403].includes(status)), `the answers were ${statuses}`);
-    expect((await two.ask(`/v1/matches/${final}`)).status === "running", "the match was ended");
+    expect((await two.ask("GET", `matches/${final}`)).status === "running", "the match was ended");
   });
 
-  const moves = (await two.ask(`/v1/matches/${final}`)).owner === three.name ? 2 : 1;
+  const moves = (await two.ask("GET", `matches/${final}`)).owner === three.name ? 2 : 1;
   const doomed = await stage.tab("behind a proxy");
   await check("the console works under a proxy's prefix, and moves a match", async () => {
     await doomed.open(`${front}ops/console`);
     await doomed.go(`matches/${final}`);
-    if (moves === 2) await two.ask(`/v1/matches/${final}/move`, {});
+    if (moves === 2) await two.ask("POST", `matches/${final}/move`, {});
     await doomed.shows(/Node\s+node-[12]/);
     await doomed.begin("Move");
     await doomed.page.locator("dialog select").selectOption(three.name);
@@ -324,9 +325,9 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
   await check("when a node is killed its matches are seen to move, the cluster says so, and so does its own console", async () => {
     await tab.go("matches");
     await tab.shows(/^final\s.*node-3\s+node-/m);
-    const handOvers = async () => (await two.ask(`/v1/timelines/${final}/outline`)).landmark_counts.owner;
+    const handOvers = async () => (await two.ask("GET", `timelines/${final}/outline`)).landmark_counts.owner;
     await eventually("the moves are landmarks", async () => (await handOvers()) === moves, ARRIVE_MS);
-    await three.stop("SIGKILL");
+    await three.kill();
     await tab.shows(/^final\s.*node-[12] from node-3/m);
     await eventually("the take-over is a landmark", async () => (await handOvers()) === moves + 1, ARRIVE_MS);
     await tab.go("cluster");
@@ -352,5 +353,5 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
   await check("on no page does markup become an element, axe find something serious, or a phone scroll sideways", () =>
     expect(faults.length === 0, faults.join("\n")));
   await stage.nobodyComplained();
-  await cluster.stop("SIGKILL");
+  await cluster.kill();
 });

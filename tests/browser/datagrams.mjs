@@ -4,8 +4,8 @@
 
 import { appendFileSync } from "node:fs";
 import path from "node:path";
-import { Cluster } from "../games/cluster.mjs";
-import { udpLine } from "../games/udp-line.mjs";
+import { Cluster } from "../rig/cluster.mjs";
+import { DatagramRelay } from "../rig/relay.mjs";
 import { ARRIVE_MS, eventually, expect, play, Tab } from "./stage.mjs";
 import { Workshop } from "./workshop.mjs";
 
@@ -39,7 +39,7 @@ const uses = (page, transport) =>
   page.waitForFunction((wanted) => globalThis.game?.transport === wanted, transport, { timeout: 3 * ARRIVE_MS });
 
 async function metric(node, sample) {
-  const lines = (await node.ask("/metrics")).split("\n");
+  const lines = (await node.metrics()).split("\n");
   return Number(lines.find((line) => line.startsWith(`${sample} `))?.slice(sample.length));
 }
 
@@ -50,16 +50,15 @@ await play("datagrams.mjs", Tab, 300, async (stage, { first: binary, second: dir
   appendFileSync(path.join(shop.dir, "swarm/client/main.ts"), EXPOSE);
   await shop.run("rookery build swarm");
   const udp = { loss: 0 };
-  const lines = await Promise.all([1, 2, 3].map(() => udpLine(udp)));
-  const cluster = await Cluster.start(path.resolve(binary), shop.dir, () => {
-    const { near, far } = lines.pop();
-    return {
-      ROOKERY_NODE__PAGE_DIR: path.join(shop.dir, "swarm/dist"),
-      ROOKERY_LISTEN__DATAGRAMS: far,
-      ROOKERY_ADVERTISE__DATAGRAMS: near,
-    };
-  });
+  const settings = { "node.page_dir": path.join(shop.dir, "swarm/dist") };
+  const cluster = await Cluster.ofThree({ binary: path.resolve(binary), dir: shop.dir, settings });
   const { nodes } = cluster;
+  for (const node of nodes) {
+    // The node takes datagrams on the UDP port with the number of its operators' TCP port.
+    const relay = await DatagramRelay.open(node.ops, () => ({ link: udp }));
+    node.settings = { "listen.datagrams": node.ops, "advertise.datagrams": relay.address };
+  }
+  await cluster.start();
   await shop.run(`rookery module publish swarm/swarm.wasm --ops ${nodes[0].ops}`);
   const { page } = await stage.tab("Rook", { viewport: { width: 400, height: 300 } });
   await page.goto(`http://${nodes[0].client}/?name=Rook`);
@@ -68,7 +67,7 @@ await play("datagrams.mjs", Tab, 300, async (stage, { first: binary, second: dir
   const [first, id] = [await seat(), await page.evaluate(() => match.id)];
   const nodeNamed = (wanted) => nodes.find(({ name }) => name === wanted);
   const ownNode = async () => nodeNamed(await page.evaluate(() => game.node));
-  const shown = async () => (await ownNode()).ask(`/v1/matches/${id}`);
+  const shown = async () => (await ownNode()).ask("GET", `matches/${id}`);
   const followsOwner = () =>
     eventually("the page is on the owner", async () => (await shown()).owner === (await ownNode()).name, 9 * ARRIVE_MS);
   await page.evaluate(watch);
@@ -106,7 +105,7 @@ await play("datagrams.mjs", Tab, 300, async (stage, { first: binary, second: dir
   });
   await check("then its owner is killed, and it plays on in the same seat", async () => {
     const { owner } = await eventually("the match has a backup", async () => ((now) => now.backup && now)(await shown()), ARRIVE_MS);
-    await nodeNamed(owner).stop("SIGKILL");
+    await nodeNamed(owner).kill();
     await page.waitForFunction((gone) => game.link === "online" && game.node !== gone, owner, { timeout: 3 * ARRIVE_MS });
     const { pauseMs, changes } = await playsOn(page);
     console.log(`      the state stood still for ${Math.round(pauseMs)} ms`);
@@ -114,17 +113,17 @@ await play("datagrams.mjs", Tab, 300, async (stage, { first: binary, second: dir
   });
   await check("UDP is open again, its node is drained, and it plays over the next node's datagrams", async () => {
     udp.loss = 0;
-    await (await ownNode()).stop("SIGTERM");
+    await (await ownNode()).drain();
     await uses(page, "datagrams");
     await playsOn(page);
     expect((await seat()) === first, await seat());
   });
   await check("the last node stops, the page shows a pause, and after the start it plays over datagrams again", async () => {
-    await cluster.stop("SIGTERM");
+    await cluster.drain();
     await page.locator("#link", { hasText: "paused" }).waitFor();
     await page.waitForEvent("requestfailed", (request) => request.url().includes("/v1/auth/"));
     await page.screenshot({ path: path.join(out, "paused.png") });
-    await cluster.startStopped();
+    await cluster.start();
     await page.locator("#link").waitFor({ state: "hidden" });
     await uses(page, "datagrams");
     await playsOn(page);
@@ -132,7 +131,7 @@ await play("datagrams.mjs", Tab, 300, async (stage, { first: binary, second: dir
     expect((await page.evaluate(() => game.current())).seats[0].match === id, "`current` lacks the seat");
   });
   await page.close();
-  await cluster.stop("SIGKILL");
+  await cluster.kill();
 
   await check("the loss slider of `rookery dev` drops datagrams, and the game goes on", async () => {
     const [, ops, url] = await shop.start("cd swarm && exec rookery dev --port 0").says(/ops=(\S+)\n(?:.*\n)*?open (\S+)/);

@@ -2,7 +2,7 @@
 
 import { appendFileSync, cpSync } from "node:fs";
 import path from "node:path";
-import { delayLine } from "../games/delay-line.mjs";
+import { Relay } from "../rig/relay.mjs";
 import { ARRIVE_MS, eventually, expect } from "./stage.mjs";
 
 const [DELAY_MS, JITTER_MS] = [100, 40];
@@ -61,7 +61,7 @@ function visit(url) {
 /** Plays on three running nodes, which serve `pageDir`, and kills one. */
 export async function playSprites(stage, shop, { nodes }, pageDir) {
   const [gateway, other] = nodes;
-  const url = await delayLine(gateway.client, DELAY_MS, JITTER_MS);
+  const url = `${(await Relay.open(gateway.client, { rttMs: 2 * DELAY_MS, jitterMs: JITTER_MS })).url}/`;
   await shop.run("rookery new race --lang ts --template realtime");
   appendFileSync(path.join(shop.dir, "race/client/main.ts"), EXPOSE);
   await shop.run(`rookery build race --no-compile && rookery module publish race/race.wasm --ops ${gateway.ops}`);
@@ -71,7 +71,7 @@ export async function playSprites(stage, shop, { nodes }, pageDir) {
   await page.goto(`${url}?name=Rook`);
   await page.waitForFunction(() => globalThis.sprites?.size === 1, null, { timeout: 3 * ARRIVE_MS });
   const id = await page.evaluate(() => match.id);
-  const show = () => gateway.ask(`/v1/matches/${id}`);
+  const show = () => gateway.ask("GET", `matches/${id}`);
   await gateway.handOver(id, other);
   await page.evaluate(audit);
   await page.evaluate(visit, url);
@@ -86,7 +86,7 @@ export async function playSprites(stage, shop, { nodes }, pageDir) {
     await visits();
     const isSafe = (shown) => shown.backup && shown.owner !== gateway.name && shown;
     const { owner } = await eventually("the match has a backup", async () => isSafe(await show()), ARRIVE_MS);
-    await nodes.find(({ name }) => name === owner).stop("SIGKILL");
+    await nodes.find(({ name }) => name === owner).kill();
     await eventually("another node owns the match", async () => ![owner, undefined].includes((await show().catch(() => ({}))).owner), ARRIVE_MS);
     await visits();
     const { frames, adds, removes, bareRows, straySprites, wrongByOn } = await count();

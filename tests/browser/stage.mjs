@@ -2,9 +2,11 @@
 
 import { mkdir, readdir, readFile, readlink } from "node:fs/promises";
 import { chromium } from "playwright-core";
-import { expect } from "./waiting.mjs";
+import { expect } from "../rig/waiting.mjs";
 
-export { ARRIVE_MS, eventually, expect } from "./waiting.mjs";
+export { eventually, expect } from "../rig/waiting.mjs";
+
+export const ARRIVE_MS = 30000;
 
 /** Kills the node of a demo that takes clients at `url`. It is found by its socket for peers, on the next port, also under Wine. */
 export async function killNode(url) {

@@ -4,8 +4,8 @@
 
 import { appendFileSync } from "node:fs";
 import path from "node:path";
-import { Cluster } from "../games/cluster.mjs";
-import { delayLine } from "../games/delay-line.mjs";
+import { Cluster } from "../rig/cluster.mjs";
+import { Relay } from "../rig/relay.mjs";
 import { playSprites } from "./sprites.mjs";
 import { ARRIVE_MS, eventually, expect, play, Tab } from "./stage.mjs";
 import { Workshop } from "./workshop.mjs";
@@ -123,20 +123,20 @@ await play("swarm.mjs", Tab, 450, async (stage, { first: binary, second: dir, ou
   });
   appendFileSync(path.join(shop.dir, "swarm/client/main.ts"), EXPOSE);
   await shop.run("rookery build swarm");
-  process.env.ROOKERY_NODE__PAGE_DIR = path.join(shop.dir, "swarm/dist");
-  const cluster = await Cluster.start(path.resolve(binary), shop.dir);
+  const pageDir = path.join(shop.dir, "swarm/dist");
+  const cluster = await Cluster.startThree({ binary: path.resolve(binary), dir: shop.dir, settings: { "node.page_dir": pageDir } });
   const { nodes } = cluster;
   const [gateway, other] = nodes;
   await shop.run(`rookery module publish swarm/swarm.wasm --ops ${gateway.ops}`);
 
-  const url = await delayLine(gateway.client, ROUND_TRIP_MS / 2);
+  const url = `${(await Relay.open(gateway.client, { rttMs: ROUND_TRIP_MS })).url}/`;
   const { page } = await stage.tab("Rook", { viewport: { width: 800, height: 450 }, hasTouch: true });
   const sockets = [];
   page.on("websocket", (socket) => sockets.push(socket.url()));
   await page.goto(`${url}?name=Rook`);
   await page.waitForFunction(() => globalThis.synced?.state.pilots.size > 30, null, { timeout: 3 * ARRIVE_MS });
   const id = await page.evaluate(() => match.id);
-  const show = () => gateway.ask(`/v1/matches/${id}`);
+  const show = () => gateway.ask("GET", `matches/${id}`);
   // The owner is to be killed, and the player's connection is to stay as slow as it is.
   await gateway.handOver(id, other);
 
@@ -191,7 +191,7 @@ await play("swarm.mjs", Tab, 450, async (stage, { first: binary, second: dir, ou
       synced.subscribe(() => ([pauseMs, lastMs] = [Math.max(pauseMs, performance.now() - lastMs), performance.now()]));
     });
     await page.keyboard.down("KeyD");
-    await nodes.find(({ name }) => name === owner).stop("SIGKILL");
+    await nodes.find(({ name }) => name === owner).kill();
     await eventually("another node owns the match", async () => ![owner, undefined].includes((await show().catch(() => ({}))).owner), ARRIVE_MS);
     await page.keyboard.up("KeyD");
     const { predictions, places } = await page.evaluate(roam, 90);
@@ -210,9 +210,9 @@ await play("swarm.mjs", Tab, 450, async (stage, { first: binary, second: dir, ou
     expect(sockets.length > 0 && sockets.every((socket) => socket.replace("ws", "http").startsWith(url)), String(sockets));
   });
   await page.close();
-  await gateway.ask(`/v1/matches/${id}/end`, {});
-  await cluster.startStopped();
-  await playSprites(stage, shop, cluster, process.env.ROOKERY_NODE__PAGE_DIR);
+  await gateway.ask("POST", `matches/${id}/end`, {});
+  await cluster.start();
+  await playSprites(stage, shop, cluster, pageDir);
   await stage.nobodyComplained();
-  await Promise.all(nodes.map((node) => node.stop("SIGKILL")));
+  await cluster.kill();
 });

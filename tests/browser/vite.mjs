@@ -4,8 +4,9 @@
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
+import { freePort } from "../rig/addresses.mjs";
 import { ARRIVE_MS, eventually, expect, play, Tab } from "./stage.mjs";
-import { freePort, Workshop } from "./workshop.mjs";
+import { Workshop } from "./workshop.mjs";
 
 const ofCards = (file) => readFileSync(`typescript/templates/cards/${file}`);
 

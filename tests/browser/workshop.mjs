@@ -2,9 +2,9 @@
 
 import { spawn } from "node:child_process";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import path from "node:path";
-import { eventually, expect } from "./stage.mjs";
+import { freePort } from "../rig/addresses.mjs";
+import { eventually, expect } from "../rig/waiting.mjs";
 
 const START_MS = 90000;
 
@@ -72,12 +72,4 @@ export class Workshop {
   async end() {
     await Promise.all([...this.#jobs].map((job) => job.interrupt()));
   }
-}
-
-export async function freePort() {
-  const server = createServer();
-  await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }

@@ -10,9 +10,13 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { Chess } from "chess.js";
 import { WebSocket } from "ws";
-import { Cluster, eventually } from "./cluster.mjs";
+import { Cluster } from "../rig/cluster.mjs";
+import { waiter } from "../rig/waiting.mjs";
 
-/** @typedef {import("./cluster.mjs").Node} Node */
+/** @typedef {import("../rig/node.mjs").Node} Node */
+
+const eventually = waiter({ withinMs: 90_000, everyMs: 100, skipsErrors: true });
+const answered = waiter({ withinMs: 30_000, everyMs: 2 });
 
 const LATE_MS_MAX = 10;
 /** A session may have 64 seats. */
@@ -31,7 +35,7 @@ const { Rookery } = await import(`data:text/javascript;base64,${client}`);
 
 /** @param {Node} node */
 async function guest(node) {
-  const player = new Rookery(`http://${node.client}`, { WebSocket });
+  const player = new Rookery(node.url, { WebSocket });
   await player.guest();
   return player;
 }
@@ -42,8 +46,8 @@ async function guest(node) {
  */
 async function moveTo(node, id) {
   await eventually(`${id} runs on ${node.name}`, async () => {
-    if ((await node.ask(`/v1/matches/${id}`)).owner === node.name) return true;
-    await node.ask(`/v1/matches/${id}/move`, { to: node.name });
+    if ((await node.ask("GET", `matches/${id}`)).owner === node.name) return true;
+    await node.ask("POST", `matches/${id}/move`, { to: node.name });
   });
 }
 
@@ -59,7 +63,7 @@ async function begin(node, player, module) {
   match.on("data", (data) => heard.push(data));
   await moveTo(node, id);
   const next = async () => {
-    for (const until = Date.now() + 30_000; heard.length === 0; await sleep(2)) assert(Date.now() < until, `${module} does not answer`);
+    await answered(`${module} answers`, () => heard.length > 0);
     return heard.shift();
   };
   return { match, next };
@@ -158,7 +162,7 @@ class Simulation {
  * @param {Node} node
  */
 async function lateness(node) {
-  const buckets = (await node.ask("/metrics")).matchAll(/^rookery_match_tick_late_seconds_bucket\{module="light",le="(.*)"\} (\d+)/gm);
+  const buckets = (await node.metrics()).matchAll(/^rookery_match_tick_late_seconds_bucket\{module="light",le="(.*)"\} (\d+)/gm);
   return [...buckets].map(([, bound, count]) => ({ ms: bound === "+Inf" ? Infinity : bound * 1000, count: Number(count) }));
 }
 
@@ -203,7 +207,7 @@ async function stage(title, node, simulations, meanwhile) {
 async function play(cluster) {
   const [first, second, third] = cluster.nodes;
   for (const game of ["chess", "zod", "planck", "matter", "light"]) {
-    const published = spawnSync(binary, ["module", "publish", `${game}.ts`, "--ops", `http://${first.ops}`], {
+    const published = spawnSync(binary, ["module", "publish", `${game}.ts`, "--ops", first.opsUrl], {
       cwd: here,
       stdio: "inherit",
     });
@@ -212,13 +216,13 @@ async function play(cluster) {
   const simulations = [await Simulation.begin(first, "planck"), await Simulation.begin(first, "matter")];
   const late = [await stage("at first", first, simulations, () => Promise.all([playChess(first), validate(first)]))];
 
-  await first.stop("SIGKILL");
+  await first.kill();
   for (const simulation of simulations) await simulation.goesOn();
-  await cluster.startStopped();
+  await cluster.start();
   late.push(await stage("after kill -9 of the owner", second, simulations));
 
-  await cluster.stop("SIGTERM");
-  await cluster.startStopped();
+  await cluster.drain();
+  await cluster.start();
   for (const simulation of simulations) await simulation.goesOn();
   late.push(await stage("after a restart of all nodes", third, simulations));
 
@@ -229,14 +233,14 @@ async function play(cluster) {
 const dir = mkdtempSync(join(tmpdir(), "rookery-games-"));
 let cluster;
 try {
-  cluster = await Cluster.start(binary, dir);
+  cluster = await Cluster.startThree({ binary, dir });
   await play(cluster);
   console.log("passed");
 } catch (error) {
   console.error(error, `\nThe nodes' logs are in ${dir}`);
   process.exitCode = 1;
 }
-await cluster?.stop("SIGKILL");
+await cluster?.kill();
 if (!process.exitCode) rmSync(dir, { recursive: true });
 // Clients that are left would try to reconnect for ever.
 process.exit();

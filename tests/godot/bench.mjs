@@ -2,8 +2,7 @@
 //
 // Usage: GODOT=path/to/godot node tests/godot/bench.mjs BINARY EMPTY_DIR SECONDS
 
-import { freePort } from "../browser/workshop.mjs";
-import { Node } from "../games/cluster.mjs";
+import { Node } from "../rig/node.mjs";
 import { Game } from "./engine.mjs";
 
 const [ROWS, FRAME_MAX_MS, GROWTH_MAX] = [200, 2, 1.01];
@@ -12,8 +11,7 @@ const seconds = Number(process.argv[4]);
 game.add("crowd.ts", "crowd.ts");
 game.add("checks/crowd.gd", "godot/crowd.gd");
 await game.engine("--import");
-const node = new Node(game.binary, game.work, "node", [await freePort(), await freePort(), await freePort()]);
-await node.start({});
+const node = await new Node("node", { binary: game.binary, dir: game.work }).start();
 game.rookery("module", "publish", "crowd.ts", "--ops", node.ops);
 
 async function measure(...numbers) {
@@ -27,7 +25,7 @@ const busy = await measure(ROWS, 0, Math.min(seconds, 60), "--busy");
 const sleeping = await measure(ROWS, 0, Math.min(seconds, 60));
 const large = await measure(20, 100, 1);
 const report = await measure(ROWS, 0, seconds);
-await node.stop("SIGKILL");
+await node.kill();
 
 const cell = ({ mean, p99 }) => `${mean.toFixed(2)} ms, ${p99.toFixed(2)} ms`;
 const times = (what, name) => console.log(`| ${what} | ${cell(busy[name])} | ${cell(sleeping[name])} |`);

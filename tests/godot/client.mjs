@@ -6,13 +6,15 @@ import assert from "node:assert/strict";
 import { execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, cpSync, mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { Cluster, eventually, Node } from "../games/cluster.mjs";
+import { freePort, split } from "../rig/addresses.mjs";
+import { Cluster } from "../rig/cluster.mjs";
+import { Node } from "../rig/node.mjs";
+import { waiter } from "../rig/waiting.mjs";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
 const [binary, filter] = [resolve(process.argv[2]), process.env.FILTER];
@@ -24,14 +26,7 @@ const PLAYER = /^[0-9a-z]{26}$/;
 const children = new Set();
 const nodes = [];
 let [passed, failed] = [0, 0];
-
-async function freePorts(count) {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const ports = servers.map((server) => server.address().port);
-  await Promise.all(servers.map((server) => once(server.close(), "close")));
-  return ports;
-}
+const eventually = waiter({ withinMs: 90_000, everyMs: 100, skipsErrors: true });
 
 /** Starts a script of clients/godot/live. `lines` collects its output, and `hear` gets each line. */
 function godot(script, words, { env = {}, hear = () => {} } = {}) {
@@ -77,11 +72,11 @@ async function obey(cluster, [verb, subject, match]) {
     match,
     cluster.nodes.findLast((node) => node !== gateway),
   );
-  await gateway.stop("SIGKILL");
+  await gateway.kill();
 }
 
 async function runLiveTests(cluster, down) {
-  const env = { ROOKERY_TEST_URLS: cluster.nodes.map(({ client }) => `http://${client}`).join(","), ROOKERY_TEST_DOWN: down };
+  const env = { ROOKERY_TEST_URLS: cluster.nodes.map(({ url }) => url).join(","), ROOKERY_TEST_DOWN: down };
   let isComplaint = false;
   const hear = (line) => {
     if (line.startsWith("@")) obey(cluster, line.slice(1).split(" ")).catch(console.error);
@@ -95,19 +90,18 @@ async function runLiveTests(cluster, down) {
   failed += Number(bad) + Number(lines.some((line) => COMPLAINT.test(line)));
 }
 
-async function startSecureNode(ports) {
+function startSecureNode() {
   const subject = ["-subj", "/CN=localhost", "-addext", "subjectAltName=DNS:localhost"];
   const request = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2", ...subject];
   execFileSync("openssl", [...request, "-keyout", "key.pem", "-out", "cert.pem"], { cwd: dir, stdio: "pipe" });
-  const node = new Node(binary, dir, "secure", ports);
-  await node.start({ ROOKERY_TLS__CERT: join(dir, "cert.pem"), ROOKERY_TLS__KEY: join(dir, "key.pem") });
-  return node;
+  const settings = { "tls.cert": join(dir, "cert.pem"), "tls.key": join(dir, "key.pem") };
+  return new Node("secure", { binary, dir, settings }).start();
 }
 
-async function testInstances(ports) {
-  const secure = await startSecureNode(ports);
+async function testInstances() {
+  const secure = await startSecureNode();
   nodes.push(secure);
-  const server = [`--rookery-url=https://localhost:${ports[0]}`, `--rookery-ca=${join(dir, "cert.pem")}`];
+  const server = [`--rookery-url=https://localhost:${split(secure.client).port}`, `--rookery-ca=${join(dir, "cert.pem")}`];
 
   await test("TLS needs a trusted certificate", async () => {
     assert.match((await instance(server[0], "--rookery-profile=wary")).said, /^network: .*certificate/);
@@ -132,11 +126,11 @@ async function testInstances(ports) {
   });
 }
 
-async function testOnCluster(down) {
+async function testOnCluster() {
   // Tickets that are left behind in `crowds` never make a match.
-  const queues = { ROOKERY_QUEUES__PAIRS__MODULE: "tally", ROOKERY_QUEUES__CROWDS__MODULE: "tally" };
-  const sizes = { ROOKERY_QUEUES__CROWDS__MIN_PLAYERS: "4", ROOKERY_QUEUES__CROWDS__MAX_PLAYERS: "4" };
-  const cluster = await Cluster.start(binary, dir, () => ({ ...queues, ...sizes }));
+  const queues = { "queues.pairs.module": "tally", "queues.crowds.module": "tally" };
+  const sizes = { "queues.crowds.min_players": "4", "queues.crowds.max_players": "4" };
+  const cluster = await Cluster.startThree({ binary, dir, settings: { ...queues, ...sizes } });
   nodes.push(...cluster.nodes);
   copyFileSync(join(here, "client-module.ts"), join(dir, "tally.ts"));
   await promisify(execFile)(binary, ["module", "publish", "tally.ts", "--no-compile", "--ops", cluster.nodes[0].ops], { cwd: dir });
@@ -147,18 +141,17 @@ async function testOnCluster(down) {
     assert.deepEqual([child.exitCode, lines.filter((line) => COMPLAINT.test(line)).slice(0, 5)], [0, []]);
   });
 
-  await runLiveTests(cluster, `http://127.0.0.1:${down}`);
+  await runLiveTests(cluster, `http://127.0.0.1:${await freePort()}`);
 }
 
 try {
   // The engine knows the add-on's classes only after an import.
   cpSync(join(here, "../../clients/godot"), project, { recursive: true });
   execFileSync(engine, ["--headless", "--path", project, "--import"], { stdio: "pipe", timeout: RUN_MS });
-  const [down, ...securePorts] = await freePorts(4);
-  await Promise.all([testInstances(securePorts), testOnCluster(down)]);
+  await Promise.all([testInstances(), testOnCluster()]);
 } finally {
   for (const child of children) child.kill("SIGKILL");
-  await Promise.all(nodes.map((node) => node.stop("SIGKILL")));
+  await Promise.all(nodes.map((node) => node.kill()));
   rmSync(dir, { recursive: true });
 }
 console.log(`${passed} passed, ${failed} failed`);

@@ -7,8 +7,8 @@ import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { play, Tab } from "../browser/stage.mjs";
-import { Cluster } from "../games/cluster.mjs";
-import { delayLine } from "../games/delay-line.mjs";
+import { Cluster } from "../rig/cluster.mjs";
+import { Relay } from "../rig/relay.mjs";
 import { eventually, expect, Game, WAIT_MS } from "./engine.mjs";
 
 const [DELAY_MS, JITTER_MS, PHASE_MS] = [100, 40, 30_000];
@@ -40,15 +40,14 @@ function prepare(game) {
 
 /** Starts three nodes that players reach only over slow lines, also when they resume on another. Each has the URL of its `line`. */
 async function startFarAway(game) {
-  const variables = { ROOKERY_NODE__PAGE_DIR: join(game.dir, "dist"), ROOKERY_CLUSTER__DIRECT: "false" };
-  const cluster = await Cluster.start(game.binary, game.work, () => ({ ...variables }));
-  await cluster.stop("SIGTERM");
+  const settings = { "node.page_dir": join(game.dir, "dist"), "cluster.direct": "false" };
+  const cluster = await Cluster.ofThree({ binary: game.binary, dir: game.work, settings });
   for (const node of cluster.nodes) {
-    node.line = await delayLine(node.client, DELAY_MS, JITTER_MS);
-    node.own.ROOKERY_ADVERTISE__CLIENT = new URL(node.line).host;
+    const relay = await Relay.open(node.client, { rttMs: 2 * DELAY_MS, jitterMs: JITTER_MS });
+    node.line = `${relay.url}/`;
+    node.settings["advertise.client"] = relay.address;
   }
-  await cluster.startStopped();
-  return cluster;
+  return cluster.start();
 }
 
 await play("cluster.mjs", Tab, 400, async (stage, { first: binary, second: work }) => {
@@ -73,7 +72,7 @@ await play("cluster.mjs", Tab, 400, async (stage, { first: binary, second: work 
   await tab.page.goto(two.line);
   await ana.until("three cars race", ({ cars, state }) => Object.keys(cars).length === 3 && !state.countdown);
   const id = ana.report.match;
-  const show = () => two.ask(`/v1/matches/${id}`).catch(() => ({}));
+  const show = () => two.ask("GET", `matches/${id}`).catch(() => ({}));
   const hasBackup = () => eventually("the match has a backup", async () => (await show()).backup, WAIT_MS);
   game.rookery("module", "publish", "race.wasm", ...ops);
   for (const node of [one, two]) await node.handOver(id, three);
@@ -100,15 +99,15 @@ await play("cluster.mjs", Tab, 400, async (stage, { first: binary, second: work 
     });
     await phase("the owner's kill", async () => {
       expect((await show()).owner === three.name, "another node owns the match");
-      await three.stop("SIGKILL");
+      await three.kill();
       await eventually("a take-over", async () => [one.name, two.name].includes((await show()).owner), WAIT_MS);
     });
-    await cluster.startStopped();
+    await cluster.start();
     await one.handOver(id, two);
     await hasBackup();
     await phase("the gateway's kill", async () => {
       expect(ana.report.node === one.name, `the gateway is ${ana.report.node}`);
-      await one.stop("SIGKILL");
+      await one.kill();
       await ana.until("it has resumed", ({ node }) => node !== one.name);
     });
   });
@@ -146,5 +145,5 @@ await play("cluster.mjs", Tab, 400, async (stage, { first: binary, second: work 
   await stage.check("the games quit without an error or a leak", () => Promise.all(players.map((player) => player.quit())));
   tab.forgiveNetwork();
   await stage.nobodyComplained();
-  await cluster.stop("SIGKILL");
+  await cluster.kill();
 });

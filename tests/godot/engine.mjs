@@ -6,7 +6,7 @@ import { copyFileSync, mkdirSync, readFileSync, renameSync, writeFileSync } from
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { eventually, expect } from "../browser/waiting.mjs";
+import { eventually, expect } from "../rig/waiting.mjs";
 
 export { eventually, expect };
 

@@ -6,8 +6,8 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, mkdirSync, readFileSync, renameSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { freePort } from "../browser/workshop.mjs";
-import { Node } from "../games/cluster.mjs";
+import { split } from "../rig/addresses.mjs";
+import { Node } from "../rig/node.mjs";
 import { check, expect, Game, verdict } from "./engine.mjs";
 
 const game = new Game(process.argv[2], process.argv[3]);
@@ -43,12 +43,12 @@ renameSync(game.project, `${game.project}.away`);
 game.env.DISPLAY = display;
 
 for (const scheme of ["http", "https"]) {
-  const ports = [await freePort(), await freePort(), await freePort()];
-  const node = new Node(game.binary, game.work, scheme, ports);
-  await node.start(scheme === "https" ? { ROOKERY_TLS__CERT: certificate, ROOKERY_TLS__KEY: join(game.work, "key.pem") } : {});
+  const settings = scheme === "https" ? { "tls.cert": certificate, "tls.key": join(game.work, "key.pem") } : {};
+  const node = await new Node(scheme, { binary: game.binary, dir: game.work, settings }).start();
+  const { port } = split(node.client);
   game.rookery("module", "publish", "race.wasm", "--ops", node.ops);
   const start = (options, ...words) =>
-    game.start("env", "-C", shipped, ...program, ...options, "--", `--rookery-url=${scheme}://localhost:${ports[0]}`, ...words);
+    game.start("env", "-C", shipped, ...program, ...options, "--", `--rookery-url=${scheme}://localhost:${port}`, ...words);
   const trust = scheme === "https" ? [`--rookery-ca=${certificate}`] : [];
   const headless = ["--headless", "--max-fps", "60"];
 
@@ -73,6 +73,6 @@ for (const scheme of ["http", "https"]) {
       player.child.kill();
     });
   }
-  await node.stop("SIGKILL");
+  await node.kill();
 }
 verdict();

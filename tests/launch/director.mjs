@@ -1,11 +1,11 @@
 // What is done to the cluster, at seeded times: first the upgrade, and then the bad hour.
 
 import { fork } from "node:child_process";
+import { adopt } from "../rig/node.mjs";
+import { inTime, sleep, until, within } from "../rig/waiting.mjs";
 import { buy } from "./bots.mjs";
 import { connect, signIn } from "./client.mjs";
 import { GOLD, MODULE } from "./game.mjs";
-import { adopt } from "./nodes.mjs";
-import { inTime, sleep, until, within } from "./waiting.mjs";
 
 /** The purchases that are aimed at the stopped node. */
 const PROBES = 4;

@@ -2,8 +2,8 @@
 // so that its work is not counted as the honest players' waiting. It reports its counts twice a second.
 
 import { getPriority, setPriority } from "node:os";
+import { sleep } from "../rig/waiting.mjs";
 import { connect } from "./client.mjs";
-import { sleep } from "./waiting.mjs";
 
 const AFTER_REFUSAL_MS = 2000;
 

@@ -3,9 +3,10 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { SHARED_CODE } from "../rig/node.mjs";
+import { CardsCluster } from "./cluster.mjs";
 import { Database } from "./database.mjs";
 import { buildGame } from "./game.mjs";
-import { Cluster } from "./nodes.mjs";
 import { readOptions } from "./options.mjs";
 import { SUMMARY, seedReport, summary, summaryRow, writePage } from "./report.mjs";
 
@@ -20,10 +21,9 @@ const say = (text) => console.error(`${(performance.now() / 1000).toFixed(0).pad
 
 /** A released node makes the tables and takes the first edition, and fill.sql adds the players. */
 async function fill(template, game) {
-  const place = { dir: join(dir, "fill"), logs: join(logs, "fill"), config: game.config, sharesEngines: true };
+  const place = { dir: join(dir, "fill"), logs: join(logs, "fill"), config: game.config, compiled: { engines: SHARED_CODE.engines } };
   // Nothing is played, so no webhook is sent.
-  const [node] = new Cluster({ ...place, database: template, webhooks: "http://127.0.0.1:7790/webhooks" }).nodes;
-  Object.assign(node.cluster.settings, { "cluster.seeds": node.peer });
+  const [node] = new CardsCluster({ ...place, size: 1, database: template, webhooks: "http://127.0.0.1:7790/webhooks" }).nodes;
   await node.start(options.released);
   await node.ask("PUT", "modules", game.first, 300_000);
   await node.drain();

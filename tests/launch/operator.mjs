@@ -1,7 +1,7 @@
 // The operator, who pages through the routes that the console reads, and erases players.
 
+import { sleep } from "../rig/waiting.mjs";
 import { MODULE } from "./game.mjs";
-import { sleep } from "./waiting.mjs";
 
 const PAGES = 4;
 const CLICK_MS = 300;

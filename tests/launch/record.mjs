@@ -1,6 +1,6 @@
 // What the players and the operator have asked and heard, and what was going on meanwhile. It judges nothing: judge.mjs does.
 
-import { inTime, sleep } from "./waiting.mjs";
+import { inTime, sleep } from "../rig/waiting.mjs";
 
 /** Longer than the client's own 40 s. */
 const ANSWER_MS = 60_000;

@@ -3,18 +3,19 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
+import { SHARED_CODE } from "../rig/node.mjs";
+import { inTime, sleep, until, within } from "../rig/waiting.mjs";
 import { audit } from "./audit.mjs";
 import { Bots } from "./bots.mjs";
+import { CardsCluster } from "./cluster.mjs";
 import { Database } from "./database.mjs";
 import { Director } from "./director.mjs";
 import { judge } from "./judge.mjs";
-import { Cluster } from "./nodes.mjs";
 import { Operator } from "./operator.mjs";
 import { storedPlayers } from "./players.mjs";
 import { Random } from "./random.mjs";
 import { Receiver } from "./receiver.mjs";
 import { Record } from "./record.mjs";
-import { inTime, sleep, until, within } from "./waiting.mjs";
 
 /** The time for the last rounds, and again for their prizes and webhooks. */
 const WIND_DOWN_MS = 120_000;
@@ -26,7 +27,8 @@ export async function playSeed(seed, { template, game, options, dir: parent, log
   const database = await Database.create(template);
   const [record, receiver] = [new Record(), new Receiver()];
   const webhooks = await receiver.listen();
-  const cluster = new Cluster({ dir, logs, config: game.config, database, webhooks, sharesEngines: options.isShort });
+  const compiled = options.isShort ? { engines: SHARED_CODE.engines } : {};
+  const cluster = new CardsCluster({ dir, logs, config: game.config, database, webhooks, compiled });
   if (options.isShort) cluster.settings["jobs.retry_after"] = "1s";
   const stored = storedPlayers(options.players, random.fork("players"));
   const bots = new Bots({ cluster, record, stored, thinkMs: options.thinkMs });

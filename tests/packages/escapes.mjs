@@ -3,7 +3,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
 import path from "node:path";
-import { expect } from "../browser/waiting.mjs";
+import { expect } from "../rig/waiting.mjs";
 
 const SECRET = "do not serve this";
 

@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { eventually, expect } from "../browser/waiting.mjs";
+import { eventually, expect } from "../rig/waiting.mjs";
 import { plant, tryEscapes } from "./escapes.mjs";
 import { serveRegistry } from "./registry.mjs";
 

@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { stripVTControlCharacters } from "node:util";
-import { eventually, expect } from "../browser/waiting.mjs";
+import { eventually, expect } from "../rig/waiting.mjs";
 
 /** The first command compiles the engine of scripts. */
 export const SLOW_MS = 180000;

@@ -10,7 +10,7 @@
 //     --statements       prints pg_stat_statements for --binary alone, with the time of planning
 
 import { machine, table, writePage } from "../launch/report.mjs";
-import { sleep } from "../launch/waiting.mjs";
+import { sleep } from "../rig/waiting.mjs";
 import { KINDS, median, visit } from "./bench/requests.mjs";
 import { AT_ONCE, Subject } from "./bench/subject.mjs";
 import { buildGames } from "./rig/games.mjs";

@@ -16,7 +16,7 @@
 
 import { join } from "node:path";
 import { machine, ms, table, writePage } from "../launch/report.mjs";
-import { sleep } from "../launch/waiting.mjs";
+import { sleep } from "../rig/waiting.mjs";
 import { measureBystanders } from "./bench/bystander.mjs";
 import { KINDS, median, visit } from "./bench/requests.mjs";
 import { buildGames } from "./rig/games.mjs";

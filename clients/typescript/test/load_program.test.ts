@@ -4,12 +4,11 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { buildSync } from "esbuild";
 import { WebSocketServer } from "ws";
 
 function importFile(name: string) {
-  const entryPoints = [fileURLToPath(new URL(`../../../../typescript/load/${name}.ts`, import.meta.url))];
+  const entryPoints = [`../../typescript/load/${name}.ts`];
   const [file] = buildSync({ entryPoints, bundle: true, format: "esm", platform: "node", write: false }).outputFiles;
   return import(`data:text/javascript,${encodeURIComponent(file?.text ?? "")}`);
 }

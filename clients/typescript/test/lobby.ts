@@ -1,15 +1,13 @@
 // Two real nodes with a game that reports its joins, and pages that can go offline and be reloaded.
 
-import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocket } from "ws";
+import { waiter } from "../../../tests/rig/waiting.mjs";
 import { type Match, Rookery } from "../src/index.js";
-import { RealNode, temporaryFolder } from "./node.js";
+import { BINARY, type Node, publish, type Settings, startNode, temporaryFolder } from "./node.js";
 
-export const BINARY = process.env.ROOKERY_BIN ?? "";
 export const REAL = { skip: BINARY ? false : "ROOKERY_BIN does not name a binary" };
 
 const script = (manifest: object) => `
@@ -52,13 +50,7 @@ export default class {
   }
 }`;
 
-export async function eventually<T>(what: string, find: () => T | Promise<T>): Promise<NonNullable<T>> {
-  for (const until = Date.now() + 30_000; ; await sleep(50)) {
-    const found = await find();
-    if (found) return found;
-    assert.ok(Date.now() < until, `not within 30 s: ${what}`);
-  }
-}
+export const eventually = waiter({ withinMs: 30_000, everyMs: 50 });
 
 type Join = { seat: number; name: string; team?: number; previousSeat?: number; match: string };
 
@@ -76,15 +68,15 @@ export interface Page extends Rookery {
 }
 
 /** Starts the nodes before the tests of a suite, with the game under each manifest. */
-export function lobby(manifests: object[], settings: () => object) {
+export function lobby(manifests: object[], settings: () => Settings) {
   const { folder, remove } = temporaryFolder();
-  const [nodes, pages] = [[] as RealNode[], [] as Page[]];
+  const [nodes, pages] = [[] as Node[], [] as Page[]];
   before(async () => {
-    for (const name of ["one", "two"]) nodes.push(await RealNode.start(BINARY, folder, name, nodes[0], settings()));
+    for (const name of ["one", "two"]) nodes.push(await startNode(folder, name, nodes[0], settings()));
     for (const node of nodes) for (const other of nodes) await node.knows(other);
     for (const manifest of manifests) {
       writeFileSync(join(folder, "match.js"), script(manifest));
-      nodes[0]?.publish(BINARY, join(folder, "match.js"));
+      publish(nodes[0] as Node, join(folder, "match.js"));
     }
   });
   after(() => {
@@ -117,6 +109,6 @@ export function lobby(manifests: object[], settings: () => object) {
     await game.guest(name, { device });
     return game;
   }
-  const metrics = async (node: number) => (await fetch(`${nodes[node]?.ops}/metrics`)).text();
+  const metrics = (node: number) => (nodes[node] as Node).metrics();
   return { nodes, page, folder, metrics };
 }

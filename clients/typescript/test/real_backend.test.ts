@@ -4,13 +4,11 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocket } from "ws";
+import { waiter } from "../../../tests/rig/waiting.mjs";
 import { Backend } from "../src/backend.js";
 import { CallRefused, type Encoding, Rookery } from "../src/index.js";
-import { RealNode, temporaryFolder } from "./node.js";
-
-const BINARY = process.env.ROOKERY_BIN ?? "";
+import { BINARY, type Node, publish, startNode, temporaryFolder } from "./node.js";
 
 const SCRIPT = `
 import { Refusal } from "rookery";
@@ -30,21 +28,19 @@ export default class {
   message() {}
 }`;
 
-async function eventually(isTrue: () => boolean, what: string): Promise<void> {
-  for (const until = Date.now() + 40_000; !isTrue(); await sleep(10)) assert.ok(Date.now() < until, `not within 40 s: ${what}`);
-}
+const eventually = waiter({ withinMs: 40_000, everyMs: 10 });
 
 describe("the backend on real nodes", { skip: BINARY ? false : "ROOKERY_BIN does not name a binary" }, () => {
   const { folder, remove } = temporaryFolder();
   const games: Rookery[] = [];
-  let one: RealNode;
-  let two: RealNode;
+  let one: Node;
+  let two: Node;
   before(async () => {
-    one = await RealNode.start(BINARY, folder, "one", undefined, { NODE__REGION: "eu" });
-    two = await RealNode.start(BINARY, folder, "two", one, { NODE__REGION: "us" });
+    one = await startNode(folder, "one", undefined, { "node.region": "eu" });
+    two = await startNode(folder, "two", one, { "node.region": "us" });
     await Promise.all([one.knows(two), two.knows(one)]);
     writeFileSync(join(folder, "match.js"), SCRIPT);
-    one.publish(BINARY, join(folder, "match.js"));
+    publish(one, join(folder, "match.js"));
   });
   after(() => {
     for (const game of games) game.close();
@@ -53,7 +49,7 @@ describe("the backend on real nodes", { skip: BINARY ? false : "ROOKERY_BIN does
   });
 
   /** A guest whose connection breaks in the place of a frame for which `loses` returns true. */
-  async function guest(node: RealNode, name: string, encoding: Encoding, loses = (_frame: string) => false) {
+  async function guest(node: Node, name: string, encoding: Encoding, loses = (_frame: string) => false) {
     class Lossy extends WebSocket {
       override emit(event: string, ...args: unknown[]): boolean {
         if (event !== "message" || !loses(Buffer.from(args[0] as ArrayBuffer).toString())) return super.emit(event, ...args);
@@ -103,10 +99,10 @@ describe("the backend on real nodes", { skip: BINARY ? false : "ROOKERY_BIN does
     await greet("first");
     const heard: unknown[] = [];
     ben.backend.on("notification", ({ data }) => heard.push(data));
-    await eventually(() => heard.length > 0, "the notification that waited");
+    await eventually("the notification that waited", () => heard.length > 0);
     await greet("second");
     await greet("third");
-    await eventually(() => heard.length >= 3, "all notifications");
+    await eventually("all notifications", () => heard.length >= 3);
     await ben.backend.notifications.read(2);
     const unread = (await ben.backend.notifications.list()).notifications.map(({ data }) => data);
     assert.deepEqual([heard, unread], [[{ text: "first" }, { text: "second" }, { text: "third" }], [{ text: "third" }]]);
@@ -118,18 +114,18 @@ describe("the backend on real nodes", { skip: BINARY ? false : "ROOKERY_BIN does
     ben.backend.on("relation", ({ kind, state }) => heard.push(`${kind} ${state}`));
     await ben.game.ping();
     assert.equal((await ana.backend.friends.add(ben.game.player)).state, "asked");
-    await eventually(() => heard.includes("friend invited"), "the invitation");
+    await eventually("the invitation", () => heard.includes("friend invited"));
     assert.equal((await ben.backend.friends.add(ana.game.player)).state, "active");
     assert.equal((await ana.backend.friends.list()).relations[0]?.name, "Ben");
     const { group } = await ana.backend.groups.create("Owls", { open: true });
     await ben.backend.groups.join(group);
     (await ben.game.channel(`group:${group}`)).on("left", () => heard.push("left"));
     await ana.backend.groups.remove(group, ben.game.player);
-    await eventually(() => heard.includes("left") && heard.includes("member none"), "the removal");
+    await eventually("the removal", () => heard.includes("left") && heard.includes("member none"));
   });
 
   test("round trips are measured to each region, and a queue takes them", async () => {
-    one.publish(BINARY);
+    publish(one);
     const players = [await guest(one, "Ana", "json"), await guest(two, "Ben", "msgpack")];
     const rtt = await players[1]?.backend.roundTrips({ timeoutMs: 30_000 });
     assert.deepEqual(Object.keys(rtt ?? {}).sort(), ["eu", "us"]);

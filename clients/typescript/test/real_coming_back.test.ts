@@ -11,7 +11,7 @@ describe("coming back", REAL, () => {
       { name: "brief", graceMs: 300, comeBack: true },
       { name: "mail", graceMs: 3_600_000, maxPlayers: 1 },
     ],
-    () => ({ QUEUES__PAIR__MODULE: "long", QUEUES__TEAMS__MODULE: "brief", QUEUES__TEAMS__TEAMS: "2" }),
+    () => ({ "queues.pair.module": "long", "queues.teams.module": "brief", "queues.teams.teams": "2" }),
   );
 
   test("after a reload in the queue, `current` follows the ticket to the seat, and `queue` returns that match", async () => {

@@ -5,10 +5,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { WebSocket } from "ws";
-import { RealNode, temporaryFolder } from "./node.js";
+import { BINARY, publish, startNode, temporaryFolder } from "./node.js";
 import { load } from "./window.js";
-
-const BINARY = process.env.ROOKERY_BIN ?? "";
 
 const script = (manifest: object): string => `
 import { t } from "rookery";
@@ -25,7 +23,7 @@ export default class {
 
 test("the sender pays for bad inputs", { skip: BINARY ? false : "ROOKERY_BIN does not name a binary" }, async (context) => {
   const { folder, remove } = temporaryFolder();
-  const node = await RealNode.start(BINARY, folder, "one");
+  const node = await startNode(folder, "one");
   const { Rookery } = load({ fetch, WebSocket });
   const [ana, eve] = [new Rookery(node.url), new Rookery(node.url)];
   context.after(() => {
@@ -35,9 +33,9 @@ test("the sender pays for bad inputs", { skip: BINARY ? false : "ROOKERY_BIN doe
     remove();
   });
   await Promise.all([ana.guest(), eve.guest()]);
-  const publish = (manifest: object): void => {
+  const publishAs = (manifest: object): void => {
     writeFileSync(join(folder, "match.js"), script(manifest));
-    node.publish(BINARY, join(folder, "match.js"));
+    publish(node, join(folder, "match.js"));
   };
   /** Returns the reasons of Eve's refusals, or their codes. Ana plays on afterwards. */
   const flood = async (module: string, type: string): Promise<Set<string>> => {
@@ -50,19 +48,18 @@ test("the sender pays for bad inputs", { skip: BINARY ? false : "ROOKERY_BIN doe
     await good.send({ type: "steer", x: 0 });
     return reasons;
   };
-  const metrics = async (): Promise<string> => (await fetch(new URL("/metrics", node.ops))).text();
 
-  publish({ name: "mild" });
+  publishAs({ name: "mild" });
   for (const type of ["now", "later"]) {
     await context.test(`by a pause, if the call fails ${type}`, async () => {
       assert.ok((await flood("mild", type)).has("slowed"));
-      assert.match(await metrics(), /rookery_match_players_slowed_total\{module="mild"\} [1-9]/);
+      assert.match(await node.metrics(), /rookery_match_players_slowed_total\{module="mild"\} [1-9]/);
     });
   }
   await context.test("with their seat, if the manifest asks for it", async () => {
-    publish({ name: "strict", failingPlayers: "remove" });
+    publishAs({ name: "strict", failingPlayers: "remove" });
     await flood("strict", "now");
-    assert.match(await metrics(), /rookery_match_players_removed_total\{module="strict"\} 1/);
+    assert.match(await node.metrics(), /rookery_match_players_removed_total\{module="strict"\} 1/);
   });
   await context.test("but not for rounding", async () => {
     const match = await ana.join(await ana.create("mild"));

@@ -5,13 +5,11 @@ import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { buildSync } from "esbuild";
 import { WebSocket } from "ws";
-import { RealNode, temporaryFolder } from "./node.js";
+import { waiter } from "../../../tests/rig/waiting.mjs";
+import { BINARY, publish, startNode, temporaryFolder } from "./node.js";
 import { load, loadState } from "./window.js";
-
-const BINARY = process.env.ROOKERY_BIN ?? "";
 
 const SCRIPT = `
 import { t } from "rookery";
@@ -34,15 +32,13 @@ function types() {
   return (load({}, outputFiles[0]?.text) as unknown as { t: Record<string, CallableFunction> }).t;
 }
 
-async function eventually(isTrue: () => boolean, what: string): Promise<void> {
-  for (const until = Date.now() + 40_000; !isTrue(); await sleep(200)) assert.ok(Date.now() < until, `not within 40 s: ${what}`);
-}
+const eventually = waiter({ withinMs: 40_000, everyMs: 200 });
 
 test("inputs that do not fit are acknowledged, fail no call, and are logged once for each field", {
   skip: BINARY ? false : "ROOKERY_BIN does not name a binary",
 }, async (context) => {
   const { folder, remove } = temporaryFolder();
-  const node = await RealNode.start(BINARY, folder, "one");
+  const node = await startNode(folder, "one");
   const globals = { fetch, WebSocket };
   const { sync } = loadState(globals);
   const game = new (load(globals).Rookery)(node.url);
@@ -52,7 +48,7 @@ test("inputs that do not fit are acknowledged, fail no call, and are logged once
     remove();
   });
   writeFileSync(join(folder, "match.js"), SCRIPT);
-  node.publish(BINARY, join(folder, "match.js"));
+  publish(node, join(folder, "match.js"));
   await game.guest();
   const match = await game.join(await game.create("cards"));
   const t = types();
@@ -77,14 +73,14 @@ test("inputs that do not fit are acknowledged, fail no call, and are logged once
     for (const input of misfits(round)) await match.send(input);
     await match.send({ type: "play", card: round, newer: true });
   }
-  await eventually(() => world.state.cards.size === 7, "the inputs that fit have their effect");
+  await eventually("the inputs that fit have their effect", () => world.state.cards.size === 7);
   assert.deepEqual(world.state, { calls: 7, cards: new Set([0, 1, 2, 3, 4, 5, 6]), lives: 3, level: 1 });
 
   let log = "";
-  await eventually(() => {
+  await eventually("the log has reached the database", () => {
     log = execFileSync(BINARY, ["match", "logs", match.id, "--ops", node.ops], { encoding: "utf8" });
     return log.includes("said[]");
-  }, "the log has reached the database");
+  });
   assert.deepEqual(
     Array.from(log.matchAll(/is dropped: (\S+ is \S+)/g), ([, words]) => words),
     [

@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { after, before, describe, test } from "node:test";
 import { WebSocket } from "ws";
+import { split } from "../../../tests/rig/addresses.mjs";
+import { Relay } from "../../../tests/rig/relay.mjs";
+import { waiter } from "../../../tests/rig/waiting.mjs";
 import { type Encoding, Rookery, RookeryError } from "../src/index.js";
-import { RealNode, temporaryFolder } from "./node.js";
-
-const BINARY = process.env.ROOKERY_BIN ?? "";
+import { BINARY, type Node, publish, startNode, temporaryFolder } from "./node.js";
 
 /** A WebSocket that the test can cut as a network does. */
 const sockets = new Map<Rookery | null, WebSocket>();
@@ -34,23 +33,17 @@ function client(url: string, encoding: Encoding): Rookery {
 
 const games: Rookery[] = [];
 
-async function eventually(isTrue: () => boolean, what: string): Promise<void> {
-  const until = Date.now() + 15_000;
-  while (!isTrue()) {
-    assert.ok(Date.now() < until, `not within 15 s: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
-}
+const eventually = waiter({ withinMs: 15_000, everyMs: 10 });
 
 describe("with a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name a binary", timeout: 120_000 }, () => {
   const { folder, remove } = temporaryFolder();
-  let node: RealNode;
-  let other: RealNode;
+  let node: Node;
+  let other: Node;
   before(async () => {
-    node = await RealNode.start(BINARY, folder, "one");
-    other = await RealNode.start(BINARY, folder, "two", node);
+    node = await startNode(folder, "one");
+    other = await startNode(folder, "two", node);
     await Promise.all([node.knows(other), other.knows(node)]);
-    node.publish(BINARY);
+    publish(node);
   });
   after(() => {
     for (const game of games) game.close();
@@ -84,15 +77,15 @@ describe("with a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name
         await new Promise((resolve) => setTimeout(resolve, 4));
       }
       await Promise.all(applied);
-      await eventually(() => heard.length >= 300, "Ben hears everything");
+      await eventually("Ben hears everything", () => heard.length >= 300);
       assert.deepEqual(
         heard,
         Array.from({ length: 300 }, (_, index) => index + 1),
       );
-      await eventually(() => last === 300, "Ana hears the last one");
+      await eventually("Ana hears the last one", () => last === 300);
       assert.equal(theirs.players.get(mine.seat)?.name, "Ana");
       await mine.leave();
-      await eventually(() => !theirs.players.has(mine.seat), "Ben sees that Ana left");
+      await eventually("Ben sees that Ana left", () => !theirs.players.has(mine.seat));
     });
   }
 
@@ -106,7 +99,7 @@ describe("with a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name
       assert.equal(await mine.say(`line ${line}`), line);
       if (line === 4) sockets.get(ben)?.terminate();
     }
-    await eventually(() => heard.length >= 8, "Ben hears every line");
+    await eventually("Ben hears every line", () => heard.length >= 8);
     assert.deepEqual(heard, [1, 2, 3, 4, 5, 6, 7, 8]);
     assert.equal((await theirs.history({ limit: 3 })).length, 3);
   });
@@ -142,7 +135,7 @@ describe("with a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name
     ana.on("presence", (player) => seen.push(player.status ?? ""));
     assert.equal((await ana.presence.watch([ben.player]))[0]?.online, true);
     await ben.presence.set("busy");
-    await eventually(() => seen.includes("busy"), "Ana sees that Ben is busy");
+    await eventually("Ana sees that Ben is busy", () => seen.includes("busy"));
 
     const party = await ana.party.create();
     await ben.party.join(party.code);
@@ -184,20 +177,11 @@ describe("with a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name
 
   test("a player whose node falls silent goes on elsewhere, on the socket that found the other node", async (t) => {
     // The way to it falls silent. A process that is stopped may hold the lock of the database that the others need.
-    const ends: Socket[] = [];
-    let isSilent = false;
-    const way = createServer((near) => {
-      const far = connect(Number(new URL(silent.url).port), "127.0.0.1");
-      ends.push(near, far);
-      near.on("data", (bytes) => isSilent || far.write(bytes)).on("error", () => far.destroy());
-      far.on("data", (bytes) => isSilent || near.write(bytes)).on("error", () => near.destroy());
-    });
-    await once(way.listen(0, "127.0.0.1"), "listening");
-    const url = `http://127.0.0.1:${(way.address() as AddressInfo).port}`;
-    const silent: RealNode = await RealNode.start(BINARY, folder, "three", node, { ADVERTISE__CLIENT: url });
+    const way = await Relay.open(() => split(silent.client));
+    const { url } = way;
+    const silent: Node = await startNode(folder, "three", node, { "advertise.client": url });
     t.after(() => {
       silent.kill();
-      for (const end of ends) end.destroy();
       way.close();
     });
     await silent.knows(node);
@@ -219,7 +203,7 @@ describe("with a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name
     games.push(ana);
     await ana.guest("Ana");
     const seat = await ana.join(id);
-    isSilent = true;
+    way.link.isCut = true;
     const since = performance.now();
     await seat.send({ all: 1 });
     // Without a probe that is answered the client waits for 10 s.
@@ -253,7 +237,7 @@ describe("with a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
     await Promise.all(sent);
-    await eventually(() => heard.size === 400, "every input has its effect");
+    await eventually("every input has its effect", () => heard.size === 400);
     assert.ok([...heard.values()].every((times) => times === 1));
     assert.ok(players.every((player) => player.node === node.name));
   });

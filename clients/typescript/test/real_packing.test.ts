@@ -5,13 +5,11 @@ import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { WebSocket } from "ws";
-import { RealNode, temporaryFolder } from "./node.js";
+import { waiter } from "../../../tests/rig/waiting.mjs";
+import { BINARY, type Node, startNode, temporaryFolder } from "./node.js";
 import { load, loadState } from "./window.js";
-
-const BINARY = process.env.ROOKERY_BIN ?? "";
 
 const script = (version: number, fields: string): string => `
 import { t } from "rookery";
@@ -27,6 +25,8 @@ export default class {
   }
 }`;
 
+const eventually = waiter({ withinMs: 90_000, everyMs: 25 });
+
 test("packed inputs arrive exactly and once, through refusals for their rate and an upgrade to another schema", {
   skip: BINARY ? false : "ROOKERY_BIN does not name a binary",
 }, async (context) => {
@@ -35,10 +35,10 @@ test("packed inputs arrive exactly and once, through refusals for their rate and
   context.after(() => {
     for (const end of ends.reverse()) end();
   });
-  const settings = { LIMITS__INPUTS: "100/s burst 20", NODE__ENGINES_DIR: join(folder, "engines") };
-  const one = await RealNode.start(BINARY, folder, "one", undefined, settings);
+  const settings = { "limits.inputs": "100/s burst 20" };
+  const one = await startNode(folder, "one", undefined, settings);
   ends.push(() => one.kill());
-  const two = await RealNode.start(BINARY, folder, "two", one, settings);
+  const two = await startNode(folder, "two", one, settings);
   ends.push(() => two.kill());
   await two.knows(one);
   const rookery = (...words: string[]) => promisify(execFile)(BINARY, [...words, "--ops", one.ops]);
@@ -49,7 +49,7 @@ test("packed inputs arrive exactly and once, through refusals for their rate and
   await publish(1, "x: t.double(), count: t.int()");
 
   let id: string | undefined;
-  async function enter(node: RealNode) {
+  async function enter(node: Node) {
     const seen = { packed: 0, refusals: 0, echoes: [] as unknown[] };
     class Socket extends WebSocket {
       constructor(url: string, protocols: string[]) {
@@ -81,10 +81,7 @@ test("packed inputs arrive exactly and once, through refusals for their rate and
     for (const { world } of players) world.send({ type: "go", x, count });
   };
   async function playUntil(isTrue: (player: (typeof players)[0]) => boolean, play = send): Promise<void> {
-    for (const until = Date.now() + 90_000; !players.every(isTrue); await sleep(25)) {
-      assert.ok(Date.now() < until, `not within 90 s: ${isTrue}`);
-      play();
-    }
+    await eventually(String(isTrue), () => players.every(isTrue) || void play());
   }
   async function packMore(): Promise<void> {
     for (const { seen } of players) seen.packed = 0;

@@ -4,19 +4,17 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { WebSocket } from "ws";
 import type { Options, Rookery } from "../src/index.js";
-import { RealNode, temporaryFolder } from "./node.js";
+import { BINARY, type Node, publish, startNode, temporaryFolder } from "./node.js";
 import { load } from "./window.js";
-
-const BINARY = process.env.ROOKERY_BIN ?? "";
 
 describe("the bundle on a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name a binary" }, () => {
   const { folder, remove } = temporaryFolder();
   const client = load({ fetch, WebSocket });
   const games: Rookery[] = [];
-  let node: RealNode;
+  let node: Node;
   before(async () => {
-    node = await RealNode.start(BINARY, folder, "one");
-    node.publish(BINARY);
+    node = await startNode(folder, "one");
+    publish(node);
   });
   after(() => {
     for (const game of games) game.close();

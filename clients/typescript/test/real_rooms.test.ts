@@ -9,7 +9,8 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { BINARY, eventually, joinsOf, lobby, REAL } from "./lobby.js";
+import { eventually, joinsOf, lobby, REAL } from "./lobby.js";
+import { BINARY } from "./node.js";
 import { watch } from "./window.js";
 
 describe("rooms", REAL, () => {
@@ -22,11 +23,11 @@ describe("rooms", REAL, () => {
   const { nodes, page, folder, metrics } = lobby(
     [{ name: "room", emptyMs: 600_000 }, { name: "patient", joinsAwait: "start" }, { name: "pair" }],
     () => ({
-      ENDPOINTS__SLOW__URL: `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}/`,
-      ENDPOINTS__SLOW__PRIVATE: "true",
-      MODULES__ROOM__RECORD: "all",
-      MATCHES__EMPTY_AFTER: "4s",
-      QUEUES__PAIR__MODULE: "pair",
+      "endpoints.slow.url": `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}/`,
+      "endpoints.slow.private": "true",
+      "modules.room.record": "all",
+      "matches.empty_after": "4s",
+      "queues.pair.module": "pair",
     }),
   );
   const run = (...words: string[]) => execFileSync(BINARY, [...words, "--ops", nodes[0]?.ops ?? ""], { stdio: "pipe" }).toString();

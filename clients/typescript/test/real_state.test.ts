@@ -4,16 +4,15 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { WebSocket } from "ws";
+import { waiter } from "../../../tests/rig/waiting.mjs";
 import type { Encoding, Rookery } from "../src/index.js";
 import type { World } from "../src/state.js";
-import { RealNode, temporaryFolder } from "./node.js";
+import { BINARY, type Node, publish, startNode, temporaryFolder } from "./node.js";
 import { load, loadState } from "./window.js";
 
-const BINARY = process.env.ROOKERY_BIN ?? "";
-const DIRECT = { CLUSTER__DIRECT: "true" };
+const DIRECT = { "cluster.direct": "true" };
 
 interface Car {
   x: number;
@@ -82,23 +81,21 @@ export default class {
   tick() {}
 }`;
 
-async function eventually(isTrue: () => boolean | Promise<boolean>, what: string): Promise<void> {
-  for (const until = Date.now() + 40_000; !(await isTrue()); await sleep(10)) assert.ok(Date.now() < until, `not within 40 s: ${what}`);
-}
+const eventually = waiter({ withinMs: 40_000, everyMs: 10 });
 
 describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN does not name a binary" }, () => {
   const { folder, remove } = temporaryFolder();
   const games: Rookery[] = [];
-  const nodes: RealNode[] = [];
+  const nodes: Node[] = [];
   before(async () => {
-    const first = await RealNode.start(BINARY, folder, "one", undefined, DIRECT);
+    const first = await startNode(folder, "one", undefined, DIRECT);
     nodes.push(first);
-    nodes.push(await RealNode.start(BINARY, folder, "two", first, DIRECT));
-    await Promise.all([first.knows(nodes[1] as RealNode), nodes[1]?.knows(first)]);
+    nodes.push(await startNode(folder, "two", first, DIRECT));
+    await Promise.all([first.knows(nodes[1] as Node), nodes[1]?.knows(first)]);
     writeFileSync(join(folder, "match.js"), SCRIPT);
-    first.publish(BINARY, join(folder, "match.js"));
+    publish(first, join(folder, "match.js"));
     writeFileSync(join(folder, "range.js"), RANGE_SCRIPT);
-    first.publish(BINARY, join(folder, "range.js"));
+    publish(first, join(folder, "range.js"));
   });
   after(() => {
     for (const game of games) game.close();
@@ -106,7 +103,7 @@ describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN doe
     remove();
   });
 
-  async function guest(node: RealNode | undefined, encoding: Encoding, loads: "first" | "late" = "first") {
+  async function guest(node: Node | undefined, encoding: Encoding, loads: "first" | "late" = "first") {
     const globals = { fetch, WebSocket };
     const state = loads === "first" ? loadState(globals) : undefined;
     const game = new (load(globals).Rookery)(node?.url ?? "", { encoding });
@@ -128,11 +125,11 @@ describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN doe
       if (++made === steps / 2) halfway();
       return { turn: Math.sin(made) };
     };
-    await eventually(() => {
+    await eventually("every input has its effect", () => {
       me.advance(performance.now(), controls);
       world.at();
       return world.state.cars.get(seat)?.steps === goal;
-    }, "every input has its effect");
+    });
     assert.deepEqual([me.row, me.mispredictions], [world.state.cars.get(seat), 0]);
     assert.ok(me.predictions > 0);
   }
@@ -145,9 +142,9 @@ describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN doe
     assert.deepEqual([other.state.cars.get(theirs.seat)?.hand, other.state.cars.get(mine.seat)?.hand], [[theirs.seat, 42], []]);
     await Promise.all([race(world, mine.seat, 40), race(other, theirs.seat, 40)]);
     const again = await ana.sync<Race>(await ana.game.join(mine.id));
-    await eventually(() => isDeepStrictEqual(again.state, world.state), "a second join sees the same");
+    await eventually("a second join sees the same", () => isDeepStrictEqual(again.state, world.state));
     await theirs.leave();
-    await eventually(() => world.state.cars.size === 1 && again.state.cars.size === 1, "Ben's car is gone");
+    await eventually("Ben's car is gone", () => world.state.cars.size === 1 && again.state.cars.size === 1);
     assert.deepEqual([ana.errors, ben.errors], [[], []]);
   });
 
@@ -164,10 +161,10 @@ describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN doe
     const me = world.predict("cars", match.seat, drive, { hz: 60 });
     let [made, left] = [0, 20];
     const controls = () => (game.node === owner && left-- <= 0 ? undefined : { turn: Math.sin(++made) });
-    await eventually(() => {
+    await eventually("the player has moved, and every input has its effect once", () => {
       me.advance(performance.now(), controls);
       return left < 0 && world.state.cars.get(match.seat)?.steps === made;
-    }, "the player has moved, and every input has its effect once");
+    });
     assert.deepEqual([me.row, me.mispredictions], [world.state.cars.get(match.seat), 0]);
     assert.deepEqual([heard, errors], [[`online on ${owner}`], []]);
   });
@@ -176,13 +173,13 @@ describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN doe
     const { game, sync, errors } = await guest(nodes[0], "json");
     const match = await game.join(await game.create("range"));
     const world = await sync<Range>(match);
-    await eventually(() => world.state.ships.has(match.seat), "the ship is there");
+    await eventually("the ship is there", () => world.state.ships.has(match.seat));
     const me = world.predictRows(["ships", "shots.by"], act, { tick: glide, hz: 60 });
     const [sprites, added] = [new Set<unknown>(), [] as string[]];
     world.onShown("shots", { add: (shot, key) => sprites.add(shot) && added.push(key), remove: (shot) => sprites.delete(shot) });
     let made = 0;
     let doneAt: number | undefined;
-    await eventually(() => {
+    await eventually("the server has applied every input, and its last frame is shown", () => {
       // One step at most, so that every shot is drawn however slow the machine is.
       const last = Math.min(made + 1, 60);
       me.advance(performance.now(), () => (made < last ? { dx: Math.sin(++made), fire: made % 5 === 0 && made <= 50 } : undefined));
@@ -191,7 +188,7 @@ describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN doe
       assert.equal(added.length, Math.min(Math.floor(made / 5), 10));
       if (made === 60 && isDeepStrictEqual({ ...me.state }, world.state)) doneAt ??= world.time;
       return doneAt !== undefined && (world.shownTime as number) >= doneAt;
-    }, "the server has applied every input, and its last frame is shown");
+    });
     assert.deepEqual([sprites.size, me.mispredictions, errors], [0, 0, []]);
     assert.ok(me.predictions > 0);
   });
@@ -202,7 +199,7 @@ describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN doe
     const id = await maker.game.create("race");
     const name = await nodes[0]?.ownerOf(id);
     const owner = nodes.find((node) => node.name === name) ?? assert.fail();
-    await eventually(async () => !!(await (await fetch(`${owner.ops}/v1/matches/${id}`)).json()).backup, "the match has a backup");
+    await eventually("the match has a backup", async () => (await owner.ask("GET", `matches/${id}`)).backup);
     const { game, sync, errors } = await guest(owner, "json");
     const match = await game.join(id);
     const world = await sync<Race>(match);

@@ -4,13 +4,11 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocket } from "ws";
+import { waiter } from "../../../tests/rig/waiting.mjs";
 import type { Encoding, Rookery } from "../src/index.js";
-import { RealNode, temporaryFolder } from "./node.js";
+import { BINARY, type Node, publish, startNode, temporaryFolder } from "./node.js";
 import { load, loadState, loadWatch } from "./window.js";
-
-const BINARY = process.env.ROOKERY_BIN ?? "";
 
 const SCRIPT = `
 import { t } from "rookery";
@@ -35,15 +33,13 @@ interface Show {
   hands: Map<number, { card?: number }>;
 }
 
-async function eventually(isTrue: () => boolean | Promise<boolean>, what: string): Promise<void> {
-  for (const until = Date.now() + 40_000; !(await isTrue()); await sleep(200)) assert.ok(Date.now() < until, `not within 40 s: ${what}`);
-}
+const eventually = waiter({ withinMs: 40_000, everyMs: 200 });
 
 const skip = BINARY ? false : "ROOKERY_BIN does not name a binary";
 
 test("a client watches and replays on through a killed gateway", { skip }, async (context) => {
   const { folder, remove } = temporaryFolder();
-  const [games, nodes] = [[] as Rookery[], [] as RealNode[]];
+  const [games, nodes] = [[] as Rookery[], [] as Node[]];
   context.after(() => {
     for (const game of games) game.close();
     for (const node of nodes) node.kill();
@@ -52,11 +48,11 @@ test("a client watches and replays on through a killed gateway", { skip }, async
   const globals = { fetch, WebSocket };
   const { sync } = loadState(globals);
   loadWatch(globals);
-  async function start(name: string): Promise<RealNode> {
-    nodes.push(await RealNode.start(BINARY, folder, name, nodes[0]));
-    return nodes.at(-1) as RealNode;
+  async function start(name: string): Promise<Node> {
+    nodes.push(await startNode(folder, name, nodes[0]));
+    return nodes.at(-1) as Node;
   }
-  async function guest({ url }: RealNode, encoding: Encoding): Promise<Rookery> {
+  async function guest({ url }: Node, encoding: Encoding): Promise<Rookery> {
     const game = new (load(globals).Rookery)(url, { encoding });
     games.push(game);
     await game.guest();
@@ -65,7 +61,7 @@ test("a client watches and replays on through a killed gateway", { skip }, async
 
   const owner = await start("owner");
   writeFileSync(join(folder, "match.js"), SCRIPT);
-  owner.publish(BINARY, join(folder, "match.js"));
+  publish(owner, join(folder, "match.js"));
   const player = await guest(owner, "json");
   const match = await player.quick("show");
   const link = await player.linkTo(match);
@@ -90,20 +86,19 @@ test("a client watches and replays on through a killed gateway", { skip }, async
   gateway.kill();
   await isBack;
   await match.send(7);
-  await eventually(() => cardIn(live.state) === 7, "the watcher sees the new card");
+  await eventually("the watcher sees the new card", () => cardIn(live.state) === 7);
   assert.equal(fan.node, "owner");
   await match.send(0).catch(() => {});
-  await eventually(() => watched.isOver, "the watcher sees the end");
+  await eventually("the watcher sees the end", () => watched.isOver);
   assert.equal(heard.join(), "drawn,done");
 
-  await eventually(
-    () => replay.refresh().then(() => replay.marks.length === 1 && !replay.isRunning),
-    "the recording has the mark and the end",
+  await eventually("the recording has the mark and the end", () =>
+    replay.refresh().then(() => replay.marks.length === 1 && !replay.isRunning),
   );
   await replay.seek((replay.marks[0]?.at ?? 0) - 1);
   assert.equal(cardIn(past.at()), 1);
   replay.on("ended", (_, result) => heard.push(result));
   replay.play();
-  await eventually(() => !replay.isPlaying, "the replay reaches the end");
+  await eventually("the replay reaches the end", () => !replay.isPlaying);
   assert.deepEqual([past.at(), heard], [live.state, ["drawn", "done", "done"]]);
 });

@@ -1,12 +1,10 @@
 // Fills the rooms of a run with players. In a cluster it waits until every match has a backup and its players are on its owner.
 
-import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { waiter } from "../../../tests/rig/waiting.mjs";
 import { ColyseusPlayer } from "./colyseus-player.ts";
 import type { Player } from "./player.ts";
 import { RookeryPlayer } from "./rookery-player.ts";
-
-const PATIENCE_MS = 30_000;
 
 /** The command line of players.ts. */
 export interface Run {
@@ -38,10 +36,7 @@ export interface Seat {
 
 export const isCluster = ({ urls }: Run): boolean => urls.length > 1;
 
-export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  for (const end = performance.now() + PATIENCE_MS; !(await holds()); await sleep(20))
-    assert(performance.now() < end, `waited in vain until ${what}`);
-}
+export const until = waiter({ withinMs: 30_000, everyMs: 20 });
 
 /** Fills the rooms one after the other, which spreads their ticks. */
 export async function fillRooms(run: Run, plan: Plan): Promise<Seat[][]> {

@@ -2,10 +2,11 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Cluster, eventually, type Node } from "../../../tests/games/cluster.mjs";
+import { Cluster } from "../../../tests/rig/cluster.mjs";
+import type { Node } from "../../../tests/rig/node.mjs";
 import { type Child, startChild } from "./child.ts";
 import { type Bots, compare, measure, pidOf } from "./meter.ts";
-import { binary, COUNTDOWN_MS, type Figures, games, keep, measuredMs, prepare, publish, say, scratch, warmupMs, words } from "./run.ts";
+import { COUNTDOWN_MS, eventually, type Figures, games, keep, measuredMs, publish, say, setup, warmupMs, words } from "./run.ts";
 
 /** A node keeps a match's stream for so long after its last watcher. */
 const LINGER_MS = 10_000;
@@ -19,7 +20,7 @@ const watchers: Child<typeof import("./watchers.ts")> = startChild("./watchers.t
 /** The match's owner, its backup, and the node that is only a gateway. */
 function byRole(): Promise<Node[]> {
   return eventually("the match has a backup", async () => {
-    const { owner, backup } = await cluster.nodes[0].ask(`/v1/matches/${match}`);
+    const { owner, backup } = await cluster.nodes[0].ask("GET", `matches/${match}`);
     const rank = ({ name }: Node): number => [backup, owner].indexOf(name);
     return backup && cluster.nodes.toSorted((one: Node, other: Node) => rank(other) - rank(one));
   });
@@ -36,20 +37,21 @@ async function watch(column: string, size: number, gateways: Node[] = cluster.no
 }
 
 async function kill(role: "owner" | "gateway"): Promise<void> {
-  await cluster.startStopped();
+  await cluster.start();
   await watchers("resize", most, addressesOf(cluster.nodes));
   const node = (await byRole())[role === "owner" ? 0 : 2];
   await sleep(warmupMs / 4);
   say(`killing the ${role}`);
   const figures = await watchers("outlive", Number(pidOf(node)), node.client);
-  await node.stop("SIGKILL");
+  await node.kill();
+  // The watchers have killed it.
+  node.crashes.pop();
   keep(role, "kill", figures);
   assert.equal(figures.watching, most, "not all watchers watch on");
 }
 
 // The players stay spread over the nodes, so that a busy gateway delays them as a busy owner does.
-const cluster = await Cluster.start(binary, scratch, (name) => ({ ...prepare(name), ROOKERY_CLUSTER__DIRECT: "false" }));
-process.on("exit", () => cluster.stop("SIGKILL"));
+const cluster = await Cluster.startThree({ ...setup, settings: { ...setup.settings, "cluster.direct": "false" } });
 // Each has compiled the module when it answers.
 for (const node of cluster.nodes) publish(node, "realtime");
 say(`signing in ${most} guests`);

@@ -1,14 +1,14 @@
 // Measures the nodes and the players of one live match.
 
 import assert from "node:assert/strict";
-import type { Node } from "../../../tests/games/cluster.mjs";
+import type { Node } from "../../../tests/rig/node.mjs";
 import { rssMib, total, watchCpu, watchThreads } from "../game/usage.ts";
 import type { Child } from "./child.ts";
 import { type Figures, keep, measuredMs } from "./run.ts";
 
 export type Bots = Child<typeof import("./bots.ts")>;
 
-export const pidOf = (node: Node): string => String(node.process?.pid);
+export const pidOf = (node: Node): string => String(node.pid);
 
 function sample(metrics: string, name: string): number {
   const lines = metrics.split("\n").filter((line) => line.startsWith(`rookery_${name}`));
@@ -18,7 +18,7 @@ function sample(metrics: string, name: string): number {
 
 /** The first node is the match's owner. `thread` names the threads that serve the viewers. */
 export async function measure(nodes: Node[], bots: Bots, thread: string): Promise<Figures> {
-  const scrape = (): Promise<string[]> => Promise.all(nodes.map((node) => node.ask("/metrics")));
+  const scrape = (): Promise<string[]> => Promise.all(nodes.map((node) => node.metrics()));
   const [before, began, pids] = [await scrape(), performance.now(), nodes.map(pidOf)];
   const clocks = [pids.map(watchCpu), pids.map((pid) => watchThreads(pid, thread))];
   const players = await bots("measure", measuredMs);

@@ -4,10 +4,9 @@
 
 import assert from "node:assert/strict";
 import { cpSync, writeFileSync } from "node:fs";
-import { eventually } from "../../../tests/games/cluster.mjs";
 import { startChild } from "./child.ts";
 import type { Bots } from "./meter.ts";
-import { games, publish, say, scratch, singleNode, words } from "./run.ts";
+import { eventually, games, publish, say, scratch, singleNode, words } from "./run.ts";
 
 export interface Recorded {
   game: string;
@@ -16,27 +15,26 @@ export interface Recorded {
 }
 
 const [folder, seconds, ...templates] = words;
-const node = await singleNode("node-record", `${scratch}/recorded`);
-process.on("exit", () => node.stop("SIGKILL"));
+const node = singleNode("node-record", `${scratch}/recorded`);
 
 async function record(game: string): Promise<Recorded> {
   cpSync(`${games}/${game}.mjs`, `${folder}/${game}.mjs`);
   const bots: Bots = startChild("./bots.ts", "normal");
   const match = await bots("play", games, game, [node.client]);
   const { inputs_per_s } = await bots("measure", 1000 * Number(seconds));
-  await node.ask(`/v1/matches/${match}/end`, {});
-  await eventually("the match is over", async () => (await node.ask(`/v1/records?module=${game}`)).records.length > 0);
-  const { recorded, gaps, last } = await eventually("the timeline is there", () => node.ask(`/v1/timelines/${match}?limit=1`));
+  await node.ask("POST", `matches/${match}/end`, {});
+  await eventually("the match is over", async () => (await node.ask("GET", `records?module=${game}`)).records.length > 0);
+  const { recorded, gaps, last } = await eventually("the timeline is there", () => node.ask("GET", `timelines/${match}?limit=1`));
   assert(recorded && !recorded.stopped && !gaps?.length, `${game} is not recorded whole: ${JSON.stringify({ recorded, gaps })}`);
   say(`${game}: ${inputs_per_s.toFixed(0)} inputs a second, ${last} events, ${recorded.bytes} bytes`);
   return { game, match, bytes: recorded.bytes };
 }
 
-await node.start({});
+await node.start();
 for (const game of templates) publish(node, game);
 say(`recording for ${seconds} s`);
 const matches = await Promise.all(templates.map(record));
-await node.stop("SIGTERM");
+await node.drain();
 cpSync(`${scratch}/recorded`, `${folder}/database`, { recursive: true });
 writeFileSync(`${folder}/matches.json`, JSON.stringify(matches));
 process.exit();

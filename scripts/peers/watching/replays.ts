@@ -1,14 +1,13 @@
 // The steps `seeks` and `crowd` of `scripts/bench replays`, on a copy of the database. The arguments are the folder of record.ts, the
 // node's core, the step, and the number of cold seeks.
 
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { eventually } from "../../../tests/games/cluster.mjs";
 import { quantile, watchCpu } from "../game/usage.ts";
 import { type Child, startChild } from "./child.ts";
 import { type Bots, compare, measure, pidOf } from "./meter.ts";
 import type { Recorded } from "./record.ts";
-import { binary, COUNTDOWN_MS, type Figures, keep, measuredMs, say, scratch, singleNode, warmupMs, words } from "./run.ts";
+import { COUNTDOWN_MS, eventually, type Figures, keep, measuredMs, say, scratch, singleNode, warmupMs, words } from "./run.ts";
 import { Viewer } from "./viewer.ts";
 
 const MODEST_PAUSE_MS = 1000;
@@ -50,7 +49,7 @@ async function seeks(): Promise<void> {
   const limited: Figures = {};
   for (let round = 0; round < Number(coldSeeks); round++) {
     say(`cold seek ${round + 1} of ${coldSeeks}`);
-    await node.start({});
+    await node.start();
     for (const [index, recorded] of recordings.entries()) {
       const { times, lengthMs } = await seekOnce(recorded, placeOf(round));
       rounds[index].push(times);
@@ -60,7 +59,7 @@ async function seeks(): Promise<void> {
       limited[`${recorded.game}_mib`] = recorded.bytes / 2 ** 20;
       limited[`${recorded.game}_ms`] = Math.max(...["cold_seek", "warm_seek", "seat_seek"].flatMap(allOf));
     }
-    await node.stop("SIGTERM");
+    await node.drain();
   }
   keep("rookery", "limited", limited);
 }
@@ -91,7 +90,7 @@ async function crowd(): Promise<void> {
     windows[column] = Object.assign({}, ...(await Promise.all([measure([node], bots, "replays"), ...beside])));
     keep(column, "crowd", windows[column]);
   };
-  await node.start({});
+  await node.start();
   await seekers("connect", node.client);
   await rest();
   await bots("play", folder, "realtime", [node.client]);
@@ -107,9 +106,7 @@ async function crowd(): Promise<void> {
 }
 
 cpSync(`${folder}/database`, `${scratch}/${step}`, { recursive: true });
-writeFileSync(`${scratch}/pinned`, `#!/bin/sh\nexec taskset -c ${core} "$PINNED" "$@"\n`, { mode: 0o755 });
-const node = await singleNode(`node-${step}`, `${scratch}/${step}`, `${scratch}/pinned`);
-node.own.PINNED = binary;
-process.on("exit", () => node.stop("SIGKILL"));
+const node = singleNode(`node-${step}`, `${scratch}/${step}`);
+node.wrapper = ["taskset", "-c", core];
 await (step === "seeks" ? seeks() : crowd());
 process.exit();

@@ -1,11 +1,10 @@
 // What scripts/bench.d/watching.sh gives to its programs, and where it finds their figures.
 
 import { execFileSync } from "node:child_process";
-import { once } from "node:events";
-import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { Node } from "../../../tests/games/cluster.mjs";
+import { Node, type Setup } from "../../../tests/rig/node.mjs";
+import { waiter } from "../../../tests/rig/waiting.mjs";
 
 export type Figures = Record<string, number>;
 
@@ -31,34 +30,30 @@ export function keep(column: string, scenario: string, figures: Figures): void {
   if (process.env.ROOKERY_BENCH_VERBOSE) say(`${column} ${scenario} ${JSON.stringify(figures)}`);
 }
 
-/** Gives a node the compiled code of earlier runs, and returns its settings. All viewers sign in from one address. */
-export function prepare(name: string): Record<string, string> {
-  for (const cache of ["engines", "modules"]) {
-    for (const folder of [`${scratch}/${name}`, `${values.compiled}/${cache}`]) mkdirSync(folder, { recursive: true, mode: 0o700 });
-    symlinkSync(`${values.compiled}/${cache}`, `${scratch}/${name}/${cache}`);
-  }
-  return { ROOKERY_LIMITS__ACCOUNTS: "1000000/s burst 1000000" };
-}
+export const eventually = waiter({ withinMs: 90_000, everyMs: 100, skipsErrors: true });
+
+/** The nodes have the compiled code of earlier runs. All viewers sign in from one address. */
+export const setup: Setup = {
+  binary,
+  dir: scratch,
+  compiled: { engines: `${values.compiled}/engines`, modules: `${values.compiled}/modules` },
+  settings: { "limits.accounts": "1000000/s burst 1000000" },
+};
 
 /** A single node that keeps its recordings for a year. It is not started. */
-export async function singleNode(name: string, database: string, program: string = binary): Promise<Node> {
-  const servers = Array.from({ length: 3 }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => once(server.close(), "close")));
+export function singleNode(name: string, database: string): Node {
   mkdirSync(database, { recursive: true });
-  const node = new Node(program, scratch, name, ports);
-  node.own = {
-    ...prepare(name),
-    ROOKERY_STORE__URL: `sqlite://${database}/rookery.db`,
-    ROOKERY_CLUSTER__SECRET: "the secret of a cluster on loopback",
-    ROOKERY_MATCHES__RECORDING_SIZE: "256MiB",
-    ROOKERY_MATCHES__RECORDS_FOR: "365d",
-    ROOKERY_MATCHES__RECORDINGS_FOR: "365d",
+  const node = new Node(name, setup);
+  node.settings = {
+    "store.url": `sqlite://${database}/rookery.db`,
+    "cluster.secret": "the secret of a cluster on loopback",
+    "matches.recording_size": "256MiB",
+    "matches.records_for": "365d",
+    "matches.recordings_for": "365d",
   };
   return node;
 }
 
 export function publish(node: Node, game: string): void {
-  execFileSync(binary, ["module", "publish", `${games}/${game}.wasm`, "--ops", `http://${node.ops}`], { stdio: "pipe" });
+  execFileSync(binary, ["module", "publish", `${games}/${game}.wasm`, "--ops", node.opsUrl], { stdio: "pipe" });
 }

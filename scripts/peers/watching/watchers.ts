@@ -2,12 +2,14 @@
 
 import assert from "node:assert/strict";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import { eventually } from "../../../tests/games/cluster.mjs";
+import { waiter } from "../../../tests/rig/waiting.mjs";
 import { tally } from "../../../typescript/load/tally.ts";
 import { quantile, total } from "../game/usage.ts";
 import { type Frame, framesOf, Picture, VIEW } from "./clip.ts";
 import { Closed, guest, Line, refusals } from "./line.ts";
 import type { Figures } from "./run.ts";
+
+const eventually = waiter({ withinMs: 90_000, everyMs: 100, skipsErrors: true });
 
 /** One watcher in so many decodes. It is prime, so that they are on all nodes. */
 const SAMPLE = 199;

@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { WebSocket } from "ws";
-import { eventually } from "../cluster.mjs";
-import { publish, Rookery, startCluster, writeProject } from "./project.mjs";
+import { Cluster } from "../../rig/cluster.mjs";
+import { eventually, publish, Rookery, writeProject } from "./project.mjs";
 import { here, run } from "./tools.mjs";
 
 /**
@@ -41,21 +41,21 @@ function project(one, dir) {
 
 /**
  * Returns the match's result.
- * @param {import("../cluster.mjs").Cluster} cluster
+ * @param {Cluster} cluster
  * @param {string} name
  * @param {string} dir
  */
 async function play(cluster, name, dir) {
   const [gateway, owner] = cluster.nodes;
-  const ops = ["--ops", `http://${gateway.ops}`];
+  const ops = ["--ops", gateway.opsUrl];
   await publish(cluster, "match.js");
-  const player = new Rookery(`http://${gateway.client}`, { WebSocket });
+  const player = new Rookery(gateway.url, { WebSocket });
   await player.guest();
   const match = await player.join(await player.create(name));
-  const [path, over] = [`/v1/matches/${match.id}`, new Promise((end) => match.on("over", (_why, result) => end(result)))];
+  const [path, over] = [`matches/${match.id}`, new Promise((end) => match.on("over", (_why, result) => end(result)))];
   await eventually(`the match runs on ${owner.name} with a backup`, async () => {
-    const now = await gateway.ask(path);
-    if (now.owner !== owner.name) await gateway.ask(`${path}/move`, { to: owner.name });
+    const now = await gateway.ask("GET", path);
+    if (now.owner !== owner.name) await gateway.ask("POST", `${path}/move`, { to: owner.name });
     return now.owner === owner.name && now.backup;
   });
   const playThird = async () => {
@@ -67,14 +67,14 @@ async function play(cluster, name, dir) {
   const log = () => readFileSync(join(dir, `${owner.name}.log`), "utf8");
   await eventually("the exception is logged with its line", () => /this step is to be undone[\s\S]{0,60}game\.mjs:15:/.test(log()));
   await playThird();
-  await owner.stop("SIGKILL");
-  await eventually("the match is taken over", async () => ((await gateway.ask(path)).owner ?? owner.name) !== owner.name);
+  await owner.kill();
+  await eventually("the match is taken over", async () => ((await gateway.ask("GET", path)).owner ?? owner.name) !== owner.name);
   await playThird();
   await match.send("end");
   const result = await over;
   player.close();
 
-  await eventually("the end is written", async () => (await gateway.ask(`/v1/records?module=${name}`)).records.length > 0);
+  await eventually("the end is written", async () => (await gateway.ask("GET", `records?module=${name}`)).records.length > 0);
   run(dir, binary, "match", "export", match.id, "--out", "match.recording", ...ops);
   // It fails if the replay differs from the recording.
   run(dir, binary, "match", "replay", "match.recording");
@@ -91,15 +91,15 @@ for (const one of cases) {
   let cluster;
   try {
     const expected = project(one, dir);
-    cluster = await startCluster(binary, dir, { ROOKERY_MATCHES__RECORD: "all", ...one.settings });
+    cluster = await Cluster.startThree({ binary, dir, settings: { "matches.record": "all", ...one.settings } });
     assert.deepEqual(await play(cluster, one.name, dir), expected);
-    await cluster.stop("SIGKILL");
+    await cluster.kill();
     rmSync(dir, { recursive: true });
     console.log(`ok    ${one.name}`);
   } catch (error) {
     failed += 1;
     console.log(`FAIL  ${one.name}: ${error.stack}\nThe project and the nodes' logs are in ${dir}`);
-    await cluster?.stop("SIGKILL");
+    await cluster?.kill();
   }
 }
 console.log(`${cases.length - failed} passed, ${failed} failed`);

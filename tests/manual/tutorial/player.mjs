@@ -1,6 +1,6 @@
 // One player's page. The game exposes nothing to tests, so a player knows only the page's text and what is drawn on its canvas.
 
-import { eventually } from "../../browser/waiting.mjs";
+import { eventually } from "../../rig/waiting.mjs";
 
 export const PATIENCE_MS = 60000;
 

@@ -1,6 +1,6 @@
 // What each chapter tells the reader to do, and what it says the reader will see.
 
-import { eventually, expect } from "../../browser/waiting.mjs";
+import { eventually, expect } from "../../rig/waiting.mjs";
 import { PATIENCE_MS } from "./player.mjs";
 
 /**

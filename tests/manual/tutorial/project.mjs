@@ -3,7 +3,7 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { expect } from "../../browser/waiting.mjs";
+import { expect } from "../../rig/waiting.mjs";
 import { applyEdit, readChapter } from "./chapter.mjs";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));

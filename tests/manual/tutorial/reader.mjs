@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { eventually, expect } from "../../browser/waiting.mjs";
+import { eventually, expect } from "../../rig/waiting.mjs";
 import { applyEdit } from "./chapter.mjs";
 import { drawLessOften, PATIENCE_MS, Player, watchCanvas, watchJoins } from "./player.mjs";
 import { writeFile } from "./project.mjs";

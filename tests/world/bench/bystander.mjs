@@ -1,6 +1,6 @@
 // The 99th percentile of players beside the database, with busy far nodes and without any.
 
-import { sleep } from "../../launch/waiting.mjs";
+import { sleep } from "../../rig/waiting.mjs";
 import { say } from "../rig/site.mjs";
 import { credit, quantile } from "./requests.mjs";
 

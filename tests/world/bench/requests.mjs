@@ -1,7 +1,7 @@
 // One player's visit, in which each kind of request is timed.
 
 import { randomUUID } from "node:crypto";
-import { inTime } from "../../launch/waiting.mjs";
+import { inTime } from "../../rig/waiting.mjs";
 
 const ANSWER_MS = 30_000;
 

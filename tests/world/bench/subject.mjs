@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { agreement, makeMove, seated } from "../../launch/bots.mjs";
 import { sync } from "../../launch/client.mjs";
-import { inTime, sleep } from "../../launch/waiting.mjs";
+import { inTime, sleep } from "../../rig/waiting.mjs";
 import { Postgres, storeUrl } from "../rig/postgres.mjs";
 import { Site } from "../rig/site.mjs";
 import { Studio } from "../rig/studio.mjs";

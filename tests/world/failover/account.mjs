@@ -1,7 +1,7 @@
 // A guest's tokens over plain HTTP. The client library would hide a refusal by signing in anew.
 
 import { randomUUID } from "node:crypto";
-import { until } from "../../launch/waiting.mjs";
+import { until } from "../../rig/waiting.mjs";
 
 const ANSWER_MS = 5000;
 /** A refresh may be repeated for 30 s. */

@@ -1,6 +1,6 @@
 // Watches the places where an operator would learn of lost writes or of two primaries, and notes when each first says so.
 
-import { sleep } from "../../launch/waiting.mjs";
+import { sleep } from "../../rig/waiting.mjs";
 import { command } from "../rig/games.mjs";
 
 const LOOK_EVERY_MS = 500;
@@ -26,7 +26,7 @@ export class Alarms {
     for (const node of nodes) {
       const [loss, split] = [place(this.#losses, `the metric of ${node.name}`), place(this.#splits, node.name)];
       this.#repeat(LOOK_EVERY_MS, async () => {
-        const text = await (await fetch(`${node.ops}/metrics`, { signal: AbortSignal.timeout(ANSWER_MS) })).text();
+        const text = await (await fetch(`${node.opsUrl}/metrics`, { signal: AbortSignal.timeout(ANSWER_MS) })).text();
         loss(/^rookery_store_writes_lost_total (\d+)/m.exec(text)[1] > 0);
         split(/^rookery_store_split (\d+)/m.exec(text)[1] > 0);
       });

@@ -1,9 +1,8 @@
 // The scenario in which an asynchronous standby is promoted without the last writes.
 
-import { inTime, sleep, until, within } from "../../launch/waiting.mjs";
+import { inTime, sleep, until, within } from "../../rig/waiting.mjs";
 import { startPooler } from "../rig/pooler.mjs";
 import { storeUrl } from "../rig/postgres.mjs";
-import { Relay } from "../rig/relay.mjs";
 import { admission, deeds, lossIsNamed, sameIds, WITHIN_MS, writing } from "./judge.mjs";
 import { SignIns } from "./sign_ins.mjs";
 import { DURABILITIES } from "./stage.mjs";
@@ -59,7 +58,7 @@ async function moveAgain(stage) {
 export async function lag(stage, { lagMs, isPooled }) {
   const { site, studio } = stage;
   const { standby, stream } = await stage.addStandby();
-  if (isPooled) studio.settings["store.url"] = storeUrl(await startPooler(site, await Relay.open(site, () => stage.primary)));
+  if (isPooled) studio.settings["store.url"] = storeUrl(await startPooler(site, await site.relay(() => stage.primary)));
   else await stage.useHosts(standby);
   await stage.begin();
   const [signIns, gap, orders] = [new SignIns(), new Gap(), await prepareOrders(studio)];

@@ -1,6 +1,6 @@
 // The scenarios that lose no write, and must raise no alarm.
 
-import { sleep, until } from "../../launch/waiting.mjs";
+import { sleep, until } from "../../rig/waiting.mjs";
 import { Postgres } from "../rig/postgres.mjs";
 import { Account } from "./account.mjs";
 import { calm, connections, writing } from "./judge.mjs";
@@ -28,7 +28,7 @@ export async function dumpWithNodesStopped(stage) {
   await stage.useProxies();
   await stage.begin();
   await races.finish();
-  await Promise.all(studio.nodes.map((node) => node.drain()));
+  await studio.drain();
   await copy.restoreDumpOf(stage.primary);
   stage.primary = copy;
   await studio.start(studio.nodes);

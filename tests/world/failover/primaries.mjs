@@ -1,9 +1,8 @@
 // The scenarios in which two databases take writes.
 
-import { sleep } from "../../launch/waiting.mjs";
+import { sleep } from "../../rig/waiting.mjs";
 import { command } from "../rig/games.mjs";
 import { Postgres, storeUrl } from "../rig/postgres.mjs";
-import { Relay } from "../rig/relay.mjs";
 import { calm, choice, lossIsNamed, sameIds, writing } from "./judge.mjs";
 
 /** How long the new primary is far away while nodes start. */
@@ -60,11 +59,11 @@ export async function restarted(stage) {
   const { studio, races, primary: old } = stage;
   const standby = await beginWithStandby(stage);
   await races.finish();
-  await Promise.all(studio.nodes.map((node) => node.drain()));
+  await studio.drain();
   await stage.awaitReplay(standby);
   await stage.promote(standby);
   const link = { rttMs: 300, isCut: false };
-  const relay = await Relay.open(stage.site, () => standby, link);
+  const relay = await stage.site.relay(() => standby, link);
   studio.settings["store.url"] = storeUrl(old, relay);
   await Promise.all([studio.start(studio.nodes), sleep(FAR_MS).then(() => Object.assign(link, { rttMs: 0 }))]);
   const since = Date.now();

@@ -1,6 +1,6 @@
 // Small commits through each node. Each has its name as the reason in the ledger, which shows afterwards where it was written.
 
-import { sleep } from "../../launch/waiting.mjs";
+import { sleep } from "../../rig/waiting.mjs";
 
 const REST_MS = 150;
 const ANSWER_MS = 4000;

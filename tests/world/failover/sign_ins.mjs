@@ -1,7 +1,7 @@
 // What happens to older accounts while the standby is behind, and who must get in afterwards. Each case has an account of its own,
 // because a wrong token may revoke its sign-in.
 
-import { until } from "../../launch/waiting.mjs";
+import { until } from "../../rig/waiting.mjs";
 import { Account } from "./account.mjs";
 
 const operate = (node, ...request) => until(`${node.name} answers ${request[1]}`, () => node.ask(...request), 30_000);

@@ -2,11 +2,10 @@
 
 import { Random } from "../../launch/random.mjs";
 import { Record } from "../../launch/record.mjs";
-import { sleep, until } from "../../launch/waiting.mjs";
+import { sleep, until } from "../../rig/waiting.mjs";
 import { closeBooks } from "../rig/closing.mjs";
 import { Postgres, storeUrl } from "../rig/postgres.mjs";
 import { Races } from "../rig/races.mjs";
-import { Relay } from "../rig/relay.mjs";
 import { Studio } from "../rig/studio.mjs";
 import { Alarms } from "./alarms.mjs";
 import { WITHIN_MS } from "./judge.mjs";
@@ -38,13 +37,13 @@ export class Stage {
 
   /** Starts a standby, which streams through the relay `stream`. */
   async addStandby() {
-    const stream = await Relay.open(this.site, () => this.primary);
+    const stream = await this.site.relay(() => this.primary);
     return { stream, standby: await new Postgres(this.site, "standby").startStandby(stream) };
   }
 
   /** Gives each node a proxy of its own to the primary, followed in its URL by these other hosts. */
   async useProxies(...others) {
-    const proxies = await Promise.all(this.studio.nodes.map(() => Relay.open(this.site, () => this.primary)));
+    const proxies = await Promise.all(this.studio.nodes.map(() => this.site.relay(() => this.primary)));
     for (const [at, node] of this.studio.nodes.entries()) node.settings["store.url"] = storeUrl(proxies[at], ...others);
     return proxies;
   }

@@ -1,6 +1,6 @@
 // What is done to the world: one fault at a time, in a seeded order. Races in every region end during each, and others outlast it.
 
-import { sleep, until, within } from "../../launch/waiting.mjs";
+import { sleep, until, within } from "../../rig/waiting.mjs";
 import { HOME } from "../rig/geography.mjs";
 
 /** The wins during a cut, as shares of it: before the other regions have given up on its nodes, and after. */

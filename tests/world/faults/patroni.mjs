@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../../launch/waiting.mjs";
+import { until } from "../../rig/waiting.mjs";
 import { ACCESS, PASSWORD, PORT, Postgres, SETTINGS } from "../rig/postgres.mjs";
 
 const API_PORT = 7721;

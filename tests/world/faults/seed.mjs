@@ -3,11 +3,11 @@
 import { Bots } from "../../launch/bots.mjs";
 import { Random } from "../../launch/random.mjs";
 import { Record } from "../../launch/record.mjs";
-import { inTime } from "../../launch/waiting.mjs";
+import { split } from "../../rig/addresses.mjs";
+import { inTime } from "../../rig/waiting.mjs";
 import { closeBooks } from "../rig/closing.mjs";
 import { Geography, HOME } from "../rig/geography.mjs";
 import { Races } from "../rig/races.mjs";
-import { Relay } from "../rig/relay.mjs";
 import { say } from "../rig/site.mjs";
 import { Studio } from "../rig/studio.mjs";
 import { Director } from "./director.mjs";
@@ -22,10 +22,7 @@ const LAST_ROUNDS_MS = 120_000;
 /** A load balancer that keeps players in their region, also while it is cut off, as long as one of its nodes runs. */
 async function balancer(studio, region, random) {
   const choose = () => random.pick(studio.nodes.filter((node) => node.isListed && node.region === region)) ?? studio.any(random);
-  const { url } = await Relay.open(studio.site, () => {
-    const { hostname, port } = new URL(choose().url);
-    return { host: hostname, port };
-  });
+  const { url } = await studio.site.relay(() => split(choose().client));
   return { url, region };
 }
 

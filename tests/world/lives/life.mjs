@@ -2,7 +2,7 @@
 // It records what happens, and leaves the verdict to judge.mjs.
 
 import { randomUUID } from "node:crypto";
-import { inTime, sleep, until, within } from "../../launch/waiting.mjs";
+import { inTime, sleep, until, within } from "../../rig/waiting.mjs";
 import { GRACE_MS } from "./plan.mjs";
 import { Tab } from "./tab.mjs";
 
@@ -200,7 +200,7 @@ export class Life {
 
   /** The time counts from the wave's fault, since a life may be held until then. */
   async #until(/** @type {string} */ what, /** @type {() => unknown} */ ask) {
-    while (!this.wave.hasStruck) if (await within(1, ask)) return;
+    for (; !this.wave.hasStruck; await sleep(200)) if (await within(0, ask)) return;
     await until(what, ask, STEP_MS);
   }
 }

@@ -1,7 +1,7 @@
 // Plays the waves of one seed on a cluster of its own, and reads the books.
 
 import { Random } from "../../launch/random.mjs";
-import { within } from "../../launch/waiting.mjs";
+import { within } from "../../rig/waiting.mjs";
 import { Postgres, storeUrl } from "../rig/postgres.mjs";
 import { say } from "../rig/site.mjs";
 import { Studio } from "../rig/studio.mjs";

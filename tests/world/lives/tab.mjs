@@ -1,6 +1,6 @@
 // A page with its network, and the person before it, who presses Play again after a temporary error.
 
-import { sleep } from "../../launch/waiting.mjs";
+import { sleep } from "../../rig/waiting.mjs";
 import { Line } from "./line.mjs";
 import { Page } from "./page.mjs";
 

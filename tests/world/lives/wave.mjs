@@ -1,6 +1,6 @@
 // Lives that run at the same time, and the one fault of the cluster that they share.
 
-import { sleep, within } from "../../launch/waiting.mjs";
+import { sleep, within } from "../../rig/waiting.mjs";
 import { Life } from "./life.mjs";
 
 /** The stages that are gathered together, and for how long at most. The server bounds `start` and the gate, so they come last. */

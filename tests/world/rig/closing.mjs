@@ -1,7 +1,7 @@
 // The end of a run with faults: the last prizes and webhooks, and then what the judge needs.
 
 import { audit } from "../../launch/audit.mjs";
-import { within } from "../../launch/waiting.mjs";
+import { within } from "../../rig/waiting.mjs";
 import { isAnnounced, isUnsettled } from "./verdicts.mjs";
 
 const PRIZES_MS = 20_000;

@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { buildGame } from "../../launch/game.mjs";
-import { environment } from "../../launch/nodes.mjs";
+import { environment } from "../../rig/node.mjs";
 import { Site, say } from "./site.mjs";
 
 /** Runs a command of `rookery`. */

@@ -1,9 +1,7 @@
 // Puts nodes into regions. Their datagrams to each other and their connections to the database pass relays with the regions' distances.
 
-import { createSocket } from "node:dgram";
-import { once } from "node:events";
+import { DatagramRelay } from "../../rig/relay.mjs";
 import { PORT, storeUrl } from "./postgres.mjs";
-import { Relay } from "./relay.mjs";
 
 /** The region of the database. */
 export const HOME = "eu";
@@ -24,7 +22,7 @@ export class Geography {
     const { site, nodes } = studio;
     for (const [at, node] of nodes.entries()) {
       node.region = regions[at];
-      const ways = await Promise.all(targets.map((target) => Relay.open(site, target, this.#link(node.region, HOME))));
+      const ways = await Promise.all(targets.map((target) => site.relay(target, this.#link(node.region, HOME))));
       Object.assign(node.settings, { "node.region": node.region, "store.url": storeUrl(...ways) });
     }
     await this.#relayMesh(site, nodes);
@@ -50,28 +48,16 @@ export class Geography {
     };
   }
 
-  /** Each node advertises a socket of ours. What arrives there leaves by the sender's socket, so the answer takes the same way. */
+  /** Each node advertises a relay. What arrives there leaves by the sender's relay, so the answer takes the same way. */
   async #relayMesh(site, nodes) {
-    const fronts = new Map();
-    site.onClose(() => {
-      for (const front of fronts.values()) front.close();
-      fronts.clear();
-    });
+    const relays = new Map();
     for (const node of nodes) {
-      const [front, address] = [createSocket({ type: "udp4", recvBufferSize: 2 ** 22 }), site.host()];
-      await once(front.bind(PORT, address), "listening");
-      fronts.set(node.peer, front);
-      node.settings["advertise.peer"] = `${address}:${PORT}`;
       const links = new Map(nodes.map(({ peer, region }) => [peer, this.#link(region, node.region)]));
-      const [host, port] = node.peer.split(":");
-      front.on("message", (bytes, source) => {
-        const sender = `${source.address}:${source.port}`;
-        const link = links.get(sender);
-        if (!link || link.isCut) return;
-        const arrive = () => fronts.get(sender)?.send(bytes, Number(port), host);
-        if (link.rttMs > 0) setTimeout(arrive, link.rttMs / 2);
-        else arrive();
-      });
+      const routeOf = (sender) => links.has(sender) && { link: links.get(sender), via: relays.get(sender) };
+      const relay = await DatagramRelay.open(node.peer, routeOf, { host: site.host(), port: PORT });
+      site.onClose(() => relay.close());
+      relays.set(node.peer, relay);
+      node.settings["advertise.peer"] = relay.address;
     }
   }
 }

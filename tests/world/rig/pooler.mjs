@@ -3,7 +3,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { psql } from "../../launch/database.mjs";
-import { until } from "../../launch/waiting.mjs";
+import { until } from "../../rig/waiting.mjs";
 import { PASSWORD, PORT, storeUrl } from "./postgres.mjs";
 
 export async function startPooler(site, server) {

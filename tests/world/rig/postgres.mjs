@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Database, psql } from "../../launch/database.mjs";
-import { until } from "../../launch/waiting.mjs";
+import { until } from "../../rig/waiting.mjs";
 import { familyCpuMs, readProc, signalFamily } from "./processes.mjs";
 
 export const PORT = 7720;

@@ -1,7 +1,7 @@
 // Players of race.ts. Each race notes what its player has heard, and verdicts.mjs judges that.
 
 import { randomUUID } from "node:crypto";
-import { inTime, sleep } from "../../launch/waiting.mjs";
+import { inTime, sleep } from "../../rig/waiting.mjs";
 
 const STEP_MS = 400;
 const AFTER_FAILURE_MS = 1000;

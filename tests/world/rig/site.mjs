@@ -5,7 +5,9 @@ import { chmodSync, chownSync, closeSync, mkdirSync, mkdtempSync, openSync, rmSy
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { loopbackNetwork } from "../../launch/nodes.mjs";
+import { loopbackNetwork } from "../../rig/addresses.mjs";
+import { Relay } from "../../rig/relay.mjs";
+import { PORT } from "./postgres.mjs";
 import { signalFamily } from "./processes.mjs";
 
 const idOfNobody = (flag) => Number(execFileSync("id", [flag, "nobody"]));
@@ -36,6 +38,13 @@ export class Site {
   /** A new address on loopback. */
   host() {
     return `${this.#network}.${++this.#hosts}`;
+  }
+
+  /** Opens a `Relay` on a host of its own, at the port of the databases. */
+  async relay(target, link) {
+    const relay = await Relay.open(target, link, { host: this.host(), port: PORT });
+    this.onClose(() => relay.close());
+    return relay;
   }
 
   /** A new folder that belongs to the servers' user. */

@@ -6,7 +6,7 @@ export default [
   {
     name: "jolt",
     prepare: (dir) => npmInstall(dir, "jolt-physics@1.1.2"),
-    settings: { ROOKERY_LIMITS__MATCH_MEMORY: "192MiB" },
+    settings: { "limits.match_memory": "192MiB" },
     library: `
       import initJolt from "jolt-physics";
       const Jolt = await initJolt();
@@ -37,7 +37,7 @@ export default [
   {
     name: "recast",
     prepare: (dir) => npmInstall(dir, "recast-navigation@0.44.0"),
-    settings: { ROOKERY_LIMITS__MATCH_MEMORY: "128MiB" },
+    settings: { "limits.match_memory": "128MiB" },
     library: `
       import { Crowd, init } from "recast-navigation";
       import { generateSoloNavMesh } from "recast-navigation/generators";
