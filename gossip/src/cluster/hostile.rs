@@ -81,7 +81,8 @@ async fn eventually(mut condition: impl FnMut() -> bool) {
 struct Meeting {
     node: Cluster,
     stop: CancellationToken,
-    foe: Quic,
+    /// Keeps the foe's endpoint open.
+    _foe: Quic,
     foe_addr: SocketAddr,
     connection: Connection,
 }
@@ -129,7 +130,7 @@ impl Meeting {
         let meeting = Self {
             node,
             stop,
-            foe,
+            _foe: foe,
             foe_addr,
             connection,
         };
