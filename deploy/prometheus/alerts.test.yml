@@ -301,6 +301,8 @@ tests:
         values: "3x60"
       - series: 'rookery_tls_certificate_expiry_timestamp_seconds{job="rookery",instance="a"}'
         values: "86400x60"
+      - series: 'rookery_tls_certificate_lifetime_seconds{job="rookery",instance="a"}'
+        values: "7776000x60"
       - series: 'rookery_tls_certificate_expiry_timestamp_seconds{job="rookery",instance="b"}'
         values: "0x60"
     alert_rule_test:

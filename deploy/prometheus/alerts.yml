@@ -256,10 +256,9 @@ groups:
           summary: "{{ $labels.instance }}: its certificate for the mesh ends within a week"
           action: "Replace the files of cluster.cert and cluster.key; no restart is needed. When it has ended, peers refuse it at the next connection."
       - alert: RookeryTlsCertificateEnds
-        # A node of 0.3.0 reports no lifetime, and is warned of a week ahead.
         expr: >-
           (rookery_tls_certificate_expiry_timestamp_seconds > 0) - time()
-          < (clamp_max(rookery_tls_certificate_lifetime_seconds / 6, 15 * 86400) or rookery_tls_certificate_expiry_timestamp_seconds * 0 + 7 * 86400)
+          < clamp_max(rookery_tls_certificate_lifetime_seconds / 6, 15 * 86400)
         labels:
           severity: warn
         annotations:
