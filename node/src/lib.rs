@@ -181,7 +181,7 @@ pub mod hosting {
             Origin, Restored, Seats, Switch}; }
         pub mod fence { pub use rookery_executor::fence::{Fence, Holds}; }
         pub mod lanes { pub use rookery_executor::lanes::Lanes; }
-        pub mod lease { pub use rookery_cluster::lease::{Effect, Input, LEASE_MS, Lease, MARGIN_MS, PAIR_LEASE_MS, RENEW_EVERY_MS}; }
+        pub mod lease { pub use rookery_ownership::lease::{Effect, Input, LEASE_MS, Lease, MARGIN_MS, PAIR_LEASE_MS, RENEW_EVERY_MS}; }
         pub mod log_limit { pub use rookery_executor::log_limit::{LINES_PER_SECOND, LogLimiter, one_line}; }
         pub mod player_search { pub use rookery_cluster::player_search::{Answer, PlayerLocation, PlayerSearch, Step}; }
         pub mod primary { pub use rookery_executor::primary::{BackupChoice, OwnerInput, Pass, Primary, PrimaryIo}; }

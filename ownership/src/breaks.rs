@@ -20,6 +20,10 @@ pub(crate) enum Break {
     GiveUpWithoutMajority,
     /// A backup that has requested an exchange takes further records. Breaks `released_is_kept`.
     AppendWhileExchanging,
+    /// A node holds its lease for longer than the database grants it. Breaks `one_owner_is_heard`.
+    HoldTooLong,
+    /// A lease that had lapsed counts from the answer, not from the request. Breaks `given_up_holds_no_lease`.
+    CountFromAnswer,
 }
 
 #[cfg(test)]

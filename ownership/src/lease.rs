@@ -1,44 +1,52 @@
-//! The lease under which a node owns matches: when to renew it, and until when it holds.
+//! The lease under which this node owns matches: when to renew it, until when it holds, and what to check after it has
+//! lapsed.
 //!
-//! A renewal changes the stamp in the node's row. Others count a node as gone when its stamp has not changed for a
-//! while, see [`Watch`](crate::watch::Watch). We count from when we requested the renewal, and they from when they had
-//! read it. So they cannot be earlier, whatever the database's clock does. There are two lengths: a match without a
-//! backup is taken from its owner soon, and a pair may play on without the database for long.
-//!
-//! After a lapse, matches without a backup may have been taken. So their rows are read under the new lease before it
-//! holds.
+//! Pure; times are in milliseconds, on a clock that runs while the machine is suspended. The store counts the lease
+//! from when it wrote the renewal. We count it from when we sent the request, and stop [`MARGIN_MS`] before it ends. So
+//! nobody can take over a match, by the store's clock, before its owner has stopped sending. After a lapse the lease
+//! holds again only when the rows of our matches were read under the new lease: from then on nobody can take them
+//! unnoticed.
 
 #![deny(clippy::disallowed_methods)]
 
+use crate::breaks::{Break, is_broken};
 use crate::row::Configuration;
 
-/// For how long a renewal holds.
+/// How long a renewal holds by default.
+pub const LEASE_MS: u64 = 10_000;
+
+/// How long a renewal holds by default for a match with a backup.
+pub const PAIR_LEASE_MS: u64 = 15 * 60_000;
+
+/// By how much the two clocks may differ over one lease, and how long data that was handed to the transport may take to
+/// leave.
+pub const MARGIN_MS: u64 = 750;
+
+/// How often the lease is renewed by default. Three renewals may fail before it lapses.
+pub const RENEW_EVERY_MS: u64 = 2_500;
+
+/// The pause between two requests while the store does not answer.
+const RETRY_MS: u64 = 500;
+
+/// The times of one kind of lease, in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Terms {
-    /// For matches without a backup.
-    pub alone_ms: u64,
-    /// For matches with one. An outage of the database may last this long.
-    pub paired_ms: u64,
-    /// How much longer others wait: clocks may differ over one lease, and what was handed to the transport takes time
-    /// to leave.
+pub struct LeaseTimes {
+    /// How long a renewal holds, by the database's clock.
+    pub lasts_ms: u64,
+    /// How often the holder renews it.
+    pub renew_every_ms: u64,
+    /// How long before its end the holder stops acting, to cover clocks that differ and work that is under way.
     pub margin_ms: u64,
 }
 
-impl Default for Terms {
-    fn default() -> Self {
-        Self {
-            alone_ms: 10_000,
-            paired_ms: 15 * 60_000,
-            margin_ms: 2_000,
-        }
-    }
+impl LeaseTimes {
+    /// The default times of a node's lease.
+    pub const NODE: Self = Self {
+        lasts_ms: LEASE_MS,
+        renew_every_ms: RENEW_EVERY_MS,
+        margin_ms: MARGIN_MS,
+    };
 }
-
-/// Three renewals may fail before the shorter lease lapses.
-const RENEWALS_PER_TERM: u64 = 4;
-
-/// The pause between two requests while the database does not answer.
-const RETRY_MS: u64 = 500;
 
 /// The time of a step, and until when the node's leases hold. The clock must run on while the machine is suspended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,6 +57,18 @@ pub struct Moment {
 }
 
 impl Moment {
+    /// This time under a lease that is open until `until_ms`. For matches with a backup it holds `pairs_longer_ms`
+    /// longer, as far as the node's witnesses support it (see [`quorum`](crate::quorum)).
+    #[inline]
+    pub fn under_lease(now_ms: u64, until_ms: u64, pairs_longer_ms: u64, supported_until_ms: u64) -> Self {
+        let paired_until_ms = until_ms.saturating_add(pairs_longer_ms).min(supported_until_ms);
+        Self {
+            now_ms,
+            alone_until_ms: until_ms,
+            paired_until_ms: paired_until_ms.max(until_ms),
+        }
+    }
+
     /// This time for a match that nobody continues from a saved state, and for its backup while it moves. It needs no
     /// lease, and goes on through any outage of the database: if its row is claimed, it is lost and has no other owner.
     pub fn without_lease(now_ms: u64) -> Self {
@@ -78,103 +98,124 @@ impl Moment {
 pub enum Input {
     /// The time of [`Lease::next_wake_ms`] was reached.
     Wake,
-    /// The renewal that was requested at this time was written.
+    /// The store wrote the renewal that was requested at this time.
     Renewed { asked_ms: u64 },
-    /// This machine may have been suspended without noticing it.
+    /// The database's clock and ours have diverged. If our machine was suspended without noticing it, our lease may
+    /// have lapsed.
     Doubted,
-    /// The database did not answer. It may have written the renewal all the same.
+    /// The store did not answer. It may have written the renewal all the same.
     Failed,
-    /// The rows of our matches were read under the renewal that was requested at this time, and given to their machines.
+    /// The rows of our matches were read, under the renewal that was requested at this time, and matches that are not
+    /// ours any more were dropped.
     Checked { asked_ms: u64 },
+    /// The rows could not be read.
+    Unchecked,
 }
 
-/// What the driver must do.
+/// An effect that the driver must carry out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
-    /// Renew the node's row. The answer must carry this time.
+    /// Renew the row. The answer must carry this time.
     Renew { asked_ms: u64 },
-    /// Read the rows of our matches and copies, and give each to its machines.
+    /// Read which matches are still ours, and drop the others.
     Check { asked_ms: u64 },
-    /// The lease had lapsed and holds again: every owner gets an [`owner::Input::Wake`](crate::owner::Input::Wake), and
-    /// every backup a [`backup::Input::Wake`](crate::backup::Input::Wake).
+    /// Matches under the lease may send until this time.
+    Open { until_ms: u64 },
+    /// The lease had lapsed and holds again: what was held back meanwhile may be sent.
     Resume,
 }
 
-/// The state machine. There is one in each node.
-#[derive(Debug, Clone)]
+/// The state machine.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lease {
-    terms: Terms,
-    alone_until_ms: u64,
-    paired_until_ms: u64,
+    times: LeaseTimes,
+    until_ms: u64,
+    /// A renewal or a check is in progress.
     is_asking: bool,
+    /// The rows must be read even though the lease holds as far as we know.
     is_doubted: bool,
     next_ask_ms: u64,
 }
 
 impl Lease {
     /// A lease that was requested at this time: registering a node begins it.
-    pub fn new(terms: Terms, asked_ms: u64) -> Self {
+    pub fn new(asked_ms: u64) -> Self {
+        Self::with_times(asked_ms, LeaseTimes::NODE)
+    }
+
+    /// A lease like that of [`Lease::new`], with other times than the default ones.
+    pub fn with_times(asked_ms: u64, times: LeaseTimes) -> Self {
         Self {
-            terms,
-            alone_until_ms: asked_ms + terms.alone_ms,
-            paired_until_ms: asked_ms + terms.paired_ms,
+            times,
+            until_ms: until(times, asked_ms),
             is_asking: false,
             is_doubted: false,
-            next_ask_ms: asked_ms + terms.alone_ms / RENEWALS_PER_TERM,
+            next_ask_ms: asked_ms + times.renew_every_ms,
         }
     }
 
-    /// This time, as the machines of matches take it.
-    pub fn at(&self, now_ms: u64) -> Moment {
-        Moment {
-            now_ms,
-            alone_until_ms: self.alone_until_ms,
-            paired_until_ms: self.paired_until_ms,
-        }
+    /// Until when the lease holds.
+    pub fn until_ms(&self) -> u64 {
+        self.until_ms
     }
 
-    /// When [`Input::Wake`] is due; none while a request is in progress, since each ends with an input.
+    /// When [`Input::Wake`] is due; none while a request is in progress, since its answer always comes.
     pub fn next_wake_ms(&self) -> Option<u64> {
         (!self.is_asking).then_some(self.next_ask_ms)
     }
 
-    /// Takes one input, and says what to do.
+    /// Takes one input, and returns the effects.
     pub fn step(&mut self, now_ms: u64, input: Input, out: &mut Vec<Effect>) {
         match input {
-            Input::Wake if !self.is_asking && now_ms >= self.next_ask_ms => {
-                self.is_asking = true;
-                self.next_ask_ms = now_ms + self.terms.alone_ms / RENEWALS_PER_TERM;
-                out.push(Effect::Renew { asked_ms: now_ms });
+            Input::Checked { asked_ms } if asked_ms < now_ms && is_broken(Break::CountFromAnswer) => {
+                self.step(now_ms, Input::Checked { asked_ms: now_ms }, out);
             }
-            Input::Wake => {}
+            Input::Wake => {
+                if !self.is_asking && now_ms >= self.next_ask_ms {
+                    self.is_asking = true;
+                    self.next_ask_ms = now_ms + self.times.renew_every_ms;
+                    out.push(Effect::Renew { asked_ms: now_ms });
+                }
+            }
             Input::Doubted => self.is_doubted = true,
+            Input::Renewed { asked_ms } if now_ms >= self.until_ms || self.is_doubted => {
+                out.push(Effect::Check { asked_ms })
+            }
             Input::Renewed { asked_ms } => {
-                if now_ms < self.paired_until_ms && !self.is_doubted {
-                    self.paired_until_ms = self.paired_until_ms.max(asked_ms + self.terms.paired_ms);
-                }
-                if now_ms < self.alone_until_ms && !self.is_doubted {
-                    self.alone_until_ms = self.alone_until_ms.max(asked_ms + self.terms.alone_ms);
-                    self.is_asking = false;
-                } else {
-                    out.push(Effect::Check { asked_ms });
-                }
+                self.is_asking = false;
+                self.until_ms = self.until_ms.max(until(self.times, asked_ms));
+                out.push(Effect::Open {
+                    until_ms: self.until_ms,
+                });
             }
             Input::Checked { asked_ms } => {
                 self.is_asking = false;
                 self.is_doubted = false;
-                self.alone_until_ms = asked_ms + self.terms.alone_ms;
-                self.paired_until_ms = asked_ms + self.terms.paired_ms;
-                if now_ms < self.alone_until_ms {
+                // If the check took longer than the renewal holds, the next renewal is checked again.
+                if now_ms < until(self.times, asked_ms) {
+                    self.until_ms = until(self.times, asked_ms);
+                    out.push(Effect::Open {
+                        until_ms: self.until_ms,
+                    });
                     out.push(Effect::Resume);
                 } else {
-                    // Reading took longer than the renewal holds, so the next one is checked again.
                     self.next_ask_ms = now_ms;
                 }
             }
-            Input::Failed => {
+            Input::Failed | Input::Unchecked => {
                 self.is_asking = false;
                 self.next_ask_ms = self.next_ask_ms.min(now_ms + RETRY_MS);
             }
         }
     }
 }
+
+fn until(times: LeaseTimes, asked_ms: u64) -> u64 {
+    if is_broken(Break::HoldTooLong) {
+        return asked_ms + 2 * times.lasts_ms;
+    }
+    asked_ms + times.lasts_ms - times.margin_ms
+}
+
+#[cfg(test)]
+mod tests;

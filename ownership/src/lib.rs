@@ -38,8 +38,8 @@
 //! node or of which it has a copy for their machines. It gives a row to the machines of its match whenever it has read
 //! one, and checks [`Owner::may_speak`](owner::Owner::may_speak) right before it sends anything for a match.
 //!
-//! The server drives all but [`lease`] and [`watch`]. These are the model of its leases, with the same terms:
-//! there the database's statements decide whose lease is over, as they do for nodes without replication.
+//! The server drives all but [`watch`]. There the database's statements decide whose lease is over, and [`watch`] and [`row`]
+//! are their model. `tests/store/src/ownership.rs` gives the model and both databases the same seeded histories.
 //!
 //! # Invariants
 //!

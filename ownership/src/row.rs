@@ -1,10 +1,12 @@
 //! The row of a match in the database: who owns it and who has its copy. The row arbitrates. Each change is one
 //! compare-and-swap on the whole configuration, under the next epoch.
 //!
-//! [`Row::swap`] and [`Row::claim`] are what the database's statements do, written as code. The simulation runs them in
-//! the database's place.
+//! The methods of [`Row`] and [`NodeRow`] are what the database's statements do, written as code. The simulation runs them
+//! in the database's place, and the store's tests compare them with the statements.
 
 #![deny(clippy::disallowed_methods)]
+
+use crate::quorum::{self, Renewal};
 
 /// The epoch of a new match. Only under this one may a row name a backup that has nothing yet: the match can be started
 /// from its row.
@@ -83,5 +85,58 @@ impl<N: Clone + PartialEq> Row<N> {
             }
             None => self.is_over = true,
         }
+    }
+}
+
+/// The row of a node: its life `L`, its last renewal, and the names `N` of the witnesses that have given it up since.
+#[derive(Debug, Clone)]
+pub struct NodeRow<L, N> {
+    pub life: L,
+    /// The database's time of the last renewal. Each renewal changes it, also when the clock was set back.
+    pub stamp: u64,
+    pub renewal: Renewal<N>,
+    pub votes: Vec<N>,
+}
+
+impl<L: PartialEq, N: PartialEq> NodeRow<L, N> {
+    /// The row of a life that is registered at this time.
+    pub fn new(life: L, clock_ms: u64) -> Self {
+        let renewal = Renewal {
+            number: 0,
+            witnesses: Vec::new(),
+        };
+        Self {
+            life,
+            stamp: clock_ms,
+            renewal,
+            votes: Vec::new(),
+        }
+    }
+
+    /// Performs a renewal, unless the row has another life or a later attempt. Returns whether it did.
+    pub fn renew(&mut self, life: &L, renewal: Renewal<N>, clock_ms: u64) -> bool {
+        let is_next = self.life == *life && renewal.number > self.renewal.number;
+        if is_next {
+            (self.stamp, self.renewal) = (clock_ms.max(self.stamp + 1), renewal);
+            self.votes.clear();
+        }
+        is_next
+    }
+
+    /// Counts the vote of a witness, if the row still has this life and this renewal.
+    pub fn give_up(&mut self, life: &L, renewal: u64, witness: N) {
+        if self.life == *life && self.renewal.number == renewal && self.awaits_vote_of(&witness) {
+            self.votes.push(witness);
+        }
+    }
+
+    /// Whether the votes have ended the node's leases.
+    pub fn is_given_up(&self) -> bool {
+        quorum::is_given_up(self.renewal.witnesses.len(), self.votes.len())
+    }
+
+    /// Whether this node is one of its witnesses, and has not given it up.
+    pub fn awaits_vote_of(&self, name: &N) -> bool {
+        self.renewal.witnesses.contains(name) && !self.votes.contains(name)
     }
 }

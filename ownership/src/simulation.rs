@@ -102,3 +102,13 @@ fn a_pair_that_is_given_up_by_a_minority_is_found() {
         Some(Broken::GivenUpHoldsNoLease)
     );
 }
+
+#[test]
+fn a_lease_that_is_held_for_too_long_is_found() {
+    assert_eq!(first_broken(Break::HoldTooLong), Some(Broken::OneOwnerIsHeard));
+}
+
+#[test]
+fn a_lease_that_counts_from_the_answer_is_found() {
+    assert_eq!(first_broken(Break::CountFromAnswer), Some(Broken::GivenUpHoldsNoLease));
+}

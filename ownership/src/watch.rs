@@ -1,8 +1,12 @@
 //! Watches which nodes renew their leases, and claims matches of which neither the owner nor the backup does.
 //!
+//! The server does not run this: it is the simulation's model of the statements that take matches from a node. The
+//! store's tests give the same seeded histories to both, and require the same outcome.
+//!
 //! A node's lease is over when its stamp has not changed for the length of the lease, by this node's own clock. Stamps
 //! are only compared for equality, so steps of the database's clock do not matter. Time counts only while the database
-//! can be read: after an outage, every living node has a full lease to renew in before anything is taken from it.
+//! can be read: after an outage, every living node has a full lease to renew in before anything is taken from it. The
+//! statements go by the database's clock instead, and wait after an outage or a step of that clock.
 //!
 //! A later life of a node is registered only when the process of the earlier one has ended. So a life that is not in
 //! the table any more is over at once.
@@ -10,7 +14,7 @@
 #![deny(clippy::disallowed_methods)]
 
 use crate::breaks::{Break, is_broken};
-use crate::lease::Terms;
+use crate::lease::LeaseTimes;
 use crate::row::{Claim, Configuration, Row};
 
 /// What one gap between two readings counts for at most. Also the most by which a step of this node's clock can count.
@@ -18,6 +22,15 @@ const GAP_MS: u64 = 1_500;
 
 /// How soon a renewal can be missing although the node is well.
 const SUSPECT_MS: u64 = 1_000;
+
+/// For how long a renewal holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Terms {
+    /// For matches without a backup.
+    pub node: LeaseTimes,
+    /// For matches with one.
+    pub pair_lease_ms: u64,
+}
 
 #[derive(Debug, Clone)]
 struct Watched<N> {
@@ -64,7 +77,7 @@ impl<N: Clone + PartialEq> Watch<N> {
     /// This life's witnesses have given it up (see [`quorum`](crate::quorum)), by the last reading: its leases are over.
     pub fn given_up(&mut self, node: &N) {
         if let Some(watched) = self.nodes.iter_mut().find(|watched| watched.node == *node) {
-            watched.silent_ms = self.terms.paired_ms + self.terms.margin_ms;
+            watched.silent_ms = self.terms.pair_lease_ms;
         }
     }
 
@@ -86,7 +99,7 @@ impl<N: Clone + PartialEq> Watch<N> {
         let watched = self.nodes.iter().find(|watched| watched.node == *owner);
         claim.silent.push((owner.clone(), watched.map(|watched| watched.stamp)));
         watched
-            .is_none_or(|watched| watched.silent_ms >= self.terms.alone_ms * 3 / 5)
+            .is_none_or(|watched| watched.silent_ms >= self.terms.node.lasts_ms * 3 / 5)
             .then_some(claim)
     }
 
@@ -103,8 +116,8 @@ impl<N: Clone + PartialEq> Watch<N> {
         }
         let lease_ms = match backup {
             _ if is_broken(Break::TakeOverOnSuspicion) => SUSPECT_MS,
-            Some(_) => self.terms.paired_ms + self.terms.margin_ms,
-            None => self.terms.alone_ms + self.terms.margin_ms,
+            Some(_) => self.terms.pair_lease_ms,
+            None => self.terms.node.lasts_ms,
         };
         let mut silent = Vec::new();
         for node in std::iter::once(owner).chain(backup).filter(|node| *node != me) {

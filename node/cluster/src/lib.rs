@@ -10,7 +10,6 @@ pub mod distance;
 pub mod draining;
 pub mod facts;
 pub mod leader;
-pub mod lease;
 pub mod lineage;
 pub mod member;
 pub mod peers;

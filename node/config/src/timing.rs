@@ -1,17 +1,9 @@
 //! The leases and time-outs on which all nodes of a cluster must agree. `cluster.timing` chooses the real ones or short ones for tests.
 
-use super::{Config, Timers};
+pub use rookery_ownership::lease::LeaseTimes;
+use rookery_ownership::lease::PAIR_LEASE_MS;
 
-/// The times of one kind of lease, in milliseconds.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LeaseTimes {
-    /// How long a renewal holds, by the database's clock.
-    pub lasts_ms: u64,
-    /// How often the holder renews it.
-    pub renew_every_ms: u64,
-    /// How long before its end the holder stops acting, to cover clocks that differ and work that is under way.
-    pub margin_ms: u64,
-}
+use super::{Config, Timers};
 
 /// A cluster's leases and time-outs, in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,9 +24,8 @@ pub struct Timing {
 impl Timing {
     /// The values of a real cluster.
     pub const DEFAULT: Self = Self {
-        // Three renewals may fail before it lapses.
-        node: lease(10_000, 2_500, 750),
-        pair_lease_ms: 15 * 60_000,
+        node: LeaseTimes::NODE,
+        pair_lease_ms: PAIR_LEASE_MS,
         // Two renewals may fail, and a killed leader is replaced within 10 s.
         leader: lease(6_000, 1_500, 1_000),
         // The store's claim of tickets is what keeps them from being matched twice, so there is no margin.

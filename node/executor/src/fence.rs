@@ -85,11 +85,12 @@ impl Fence {
     /// Which matches under the lease may send.
     pub fn holds(&self) -> Holds {
         let (now_ms, until_ms) = (boot_ms(), self.until_ms.load(Ordering::Acquire));
+        let supported_until_ms = self.supported_until_ms.load(Ordering::Acquire);
+        let moment = Moment::under_lease(now_ms, until_ms, self.pairs_longer_ms, supported_until_ms);
         match until_ms {
             SEALED | UNOPENED => Holds::ForNone,
-            _ if now_ms < until_ms => Holds::ForAll,
-            _ if now_ms >= self.supported_until_ms.load(Ordering::Acquire) => Holds::ForNone,
-            _ if now_ms < until_ms + self.pairs_longer_ms => Holds::ForPairs,
+            _ if now_ms < moment.alone_until_ms => Holds::ForAll,
+            _ if now_ms < moment.paired_until_ms => Holds::ForPairs,
             _ => Holds::ForNone,
         }
     }

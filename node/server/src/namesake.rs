@@ -1,18 +1,18 @@
 //! Decides whether another process runs under this node's name. A wrong configuration must not stop a running node, and two nodes of
 //! one name must not stop each other forever, restarted by their supervisors: the one that starts later gives way.
 //!
-//! Pure. A running node renews its row every [`RENEW_EVERY_MS`], and a node that stops in order clears its row. Only
+//! Pure. A running node renews its row every few seconds, and a node that stops in order clears its row. Only
 //! after a crash is it unclear for some seconds whether the node still runs. A node that gets the lock of the previous
 //! life's file in its own data directory is certainly its successor and need not wait.
 
 #![deny(clippy::disallowed_methods)]
 
-use rookery_cluster::lease::RENEW_EVERY_MS;
+use rookery_config::LeaseTimes;
 use rookery_store::NodeRow;
 
 /// A node whose row was not renewed for this long counts as dead. If it is alive after all (two renewals failed), it
 /// notices that it was replaced, stops, and gives way when it is restarted.
-const SILENT_MS: u64 = 2 * RENEW_EVERY_MS;
+const SILENT_MS: u64 = 2 * LeaseTimes::NODE.renew_every_ms;
 
 /// Whether the name is in use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

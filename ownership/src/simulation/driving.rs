@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use super::client::{INPUTS_AT_ONCE, Told};
-use super::node::{MEMORY_MATCH, Running};
+use super::node::{LeaseAsk, MEMORY_MATCH, Running};
 use super::store::{Ask, NodeRow, Reply};
 use super::world::{EARLY_MS, Event, World};
 use crate::audit::Finding;
@@ -107,11 +107,11 @@ impl World {
             rows.iter()
                 .map(|row| (row.life, row.renewal.number, row.votes.contains(&name))),
         );
-        let renewing = rows
-            .iter()
-            .filter(|row| row.life == me || row.renewed_ms + self.terms.alone_ms > self.now_ms);
+        let silent_ms = |row: &NodeRow| self.now_ms - self.store.renewed_ms[usize::from(row.life.0)];
+        let stopped_ms = self.terms.node.lasts_ms * 3 / 5;
+        let renewing = rows.iter().filter(|row| row.life == me || silent_ms(row) < stopped_ms);
         node.witnesses = renewing.map(|row| row.life.0).collect();
-        for row in rows.iter().filter(|row| row.life != me && row.awaits_vote_of(name)) {
+        for row in rows.iter().filter(|row| row.life != me && row.awaits_vote_of(&name)) {
             if let Some(renewal) = self.nodes[usize::from(name)].witness.give_up(clock_ms, &row.life) {
                 self.ask(name, Ask::GiveUp(row.life, renewal));
             }
@@ -241,9 +241,9 @@ impl World {
         let now_ms = self.now_ms;
         let node = &mut self.nodes[usize::from(name)];
         let clock_ms = node.clock_ms(now_ms);
-        let is_late = |(asked_ms, _): &mut (u64, bool)| clock_ms > *asked_ms + ASK_WITHIN_MS;
-        if node.lease_ask.take_if(is_late).is_some() {
-            node.lease.step(clock_ms, lease::Input::Failed, &mut Vec::new());
+        if let Some(late) = node.lease_ask.take_if(|ask| clock_ms > ask.asked_ms + ASK_WITHIN_MS) {
+            let input = late.checks_ms.map_or(lease::Input::Failed, |_| lease::Input::Unchecked);
+            node.lease.step(clock_ms, input, &mut Vec::new());
         }
         if node.lease.next_wake_ms().is_some_and(|wake_ms| clock_ms >= wake_ms) {
             self.step_lease(name, lease::Input::Wake)?;
@@ -256,20 +256,18 @@ impl World {
         let clock_ms = node.clock_ms(self.now_ms);
         let mut effects = Vec::new();
         node.lease.step(clock_ms, input, &mut effects);
-        let is_checking = matches!(effects[..], [lease::Effect::Check { .. }]);
-        if matches!(input, lease::Input::Renewed { .. } | lease::Input::Checked { .. }) && !is_checking {
-            node.support.confirm();
-        }
         for effect in effects {
-            let (is_check, ask) = match effect {
-                lease::Effect::Renew { .. } => {
-                    let node = &mut self.nodes[usize::from(name)];
-                    (
-                        false,
-                        Ask::Renew(node.support.attempt(clock_ms, node.witnesses.clone())),
-                    )
+            let node = &mut self.nodes[usize::from(name)];
+            let (checks_ms, ask) = match effect {
+                lease::Effect::Renew { asked_ms } => {
+                    (None, Ask::Renew(node.support.attempt(asked_ms, node.witnesses.clone())))
                 }
-                lease::Effect::Check { .. } => (true, Ask::ReadAll),
+                lease::Effect::Check { asked_ms } => (Some(asked_ms), Ask::ReadAll),
+                lease::Effect::Open { until_ms } => {
+                    node.support.confirm();
+                    node.open_until_ms = until_ms;
+                    continue;
+                }
                 lease::Effect::Resume => {
                     for index in 0..self.heard.len() {
                         self.with_host(name, index, Host::resume)?;
@@ -277,7 +275,10 @@ impl World {
                     continue;
                 }
             };
-            self.nodes[usize::from(name)].lease_ask = Some((clock_ms, is_check));
+            node.lease_ask = Some(LeaseAsk {
+                asked_ms: clock_ms,
+                checks_ms,
+            });
             self.ask(name, ask);
         }
         Ok(())
@@ -367,19 +368,20 @@ impl World {
 
     fn take_reply(&mut self, name: u8, asked_ms: u64, reply: Reply) -> Result<(), Broken> {
         let node = &mut self.nodes[usize::from(name)];
-        let is_for_lease = |ask: &mut (u64, bool)| *ask == (asked_ms, matches!(reply, Reply::All(..)));
+        let is_for_lease =
+            |ask: &mut LeaseAsk| ask.asked_ms == asked_ms && ask.checks_ms.is_some() == matches!(reply, Reply::All(..));
         match reply {
             Reply::Registered if !node.is_registered => {
                 node.is_registered = true;
-                node.lease = lease::Lease::new(self.terms, asked_ms);
+                node.begin_lease(self.terms, asked_ms);
                 node.support = Support::new(name, EARLY_MS, asked_ms);
             }
-            Reply::Registered => {
+            Reply::Renewed => {
                 if node.lease_ask.take_if(is_for_lease).is_some() {
                     self.step_lease(name, lease::Input::Renewed { asked_ms })?;
                 }
             }
-            Reply::Superseded | Reply::Saved => {}
+            Reply::Registered | Reply::Superseded | Reply::Saved => {}
             Reply::Row(index, row) => {
                 self.with_host(name, index, |host, moment, out| host.read(moment, asked_ms, &row, out))?;
             }
@@ -390,13 +392,13 @@ impl World {
                 }
             }
             Reply::All(ref lives, ref rows) => {
-                let is_check = node.lease_ask.take_if(is_for_lease).is_some();
+                let checks_ms = node.lease_ask.take_if(is_for_lease).and_then(|ask| ask.checks_ms);
                 self.read_nodes(name, lives);
                 for (index, (row, is_saved)) in rows.iter().enumerate() {
                     self.follow_row(name, index, asked_ms, row, *is_saved)?;
                 }
                 self.audit(name, rows);
-                if is_check {
+                if let Some(asked_ms) = checks_ms {
                     self.step_lease(name, lease::Input::Checked { asked_ms })?;
                 }
             }

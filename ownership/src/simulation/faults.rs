@@ -2,10 +2,10 @@
 
 use super::node::{Node, Running};
 use super::world::World;
-use crate::owner;
 use crate::testing::Life;
 use crate::testing::game::Records;
 use crate::testing::invariants::Broken;
+use crate::{lease, owner};
 
 /// Faults last from some milliseconds to more than either lease.
 const FAULT_MS: [u64; 4] = [300, 2_000, 6_000, 12_000];
@@ -33,6 +33,10 @@ impl World {
             9 => {
                 let by_ms = self.below(7_200_000) as i64 - 3_600_000;
                 self.store.clock_ahead_ms += by_ms;
+                for node in &mut self.nodes {
+                    let clock_ms = node.clock_ms(self.now_ms);
+                    node.lease.step(clock_ms, lease::Input::Doubted, &mut Vec::new());
+                }
             }
             10 => {
                 let by_ms = self.below(500);

@@ -1,11 +1,11 @@
 //! A node of the simulation: its clock, its lease, whom it believes dead, and what it has of each match.
 
 use crate::audit::Audit;
-use crate::lease::{Lease, Moment, Terms};
+use crate::lease::{Lease, Moment};
 use crate::owner::Keeps;
 use crate::quorum::{Support, Witness};
 use crate::testing::{Host, Life};
-use crate::watch::Watch;
+use crate::watch::{Terms, Watch};
 
 use super::world::{EARLY_MS, Event};
 
@@ -28,6 +28,14 @@ pub(super) struct Peer {
     pub(super) is_dead: bool,
 }
 
+/// The request for the lease that is in progress.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct LeaseAsk {
+    pub(super) asked_ms: u64,
+    /// If it reads the rows: when the renewal was requested that it checks.
+    pub(super) checks_ms: Option<u64>,
+}
+
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) me: Life,
@@ -37,8 +45,10 @@ pub(super) struct Node {
     clock_ahead_ms: u64,
     clock_ppm: u64,
     pub(super) lease: Lease,
-    /// The request for the lease in progress: when it was made, and whether it is for reading the rows.
-    pub(super) lease_ask: Option<(u64, bool)>,
+    pub(super) lease_ask: Option<LeaseAsk>,
+    /// Until when the lease has opened the fence.
+    pub(super) open_until_ms: u64,
+    pairs_longer_ms: u64,
     pub(super) is_registered: bool,
     pub(super) watch: Watch<Life>,
     pub(super) support: Support<u8>,
@@ -69,12 +79,14 @@ impl Node {
             until_ms: 0,
             clock_ahead_ms: clock.0,
             clock_ppm: clock.1,
-            lease: Lease::new(terms, 0),
+            lease: Lease::with_times(0, terms.node),
             lease_ask: None,
+            open_until_ms: 0,
+            pairs_longer_ms: terms.pair_lease_ms - terms.node.lasts_ms,
             is_registered: true,
             watch: Watch::new(terms),
             support: Support::new(me.0, EARLY_MS, 0),
-            witness: Witness::new(EARLY_MS, terms.margin_ms),
+            witness: Witness::new(EARLY_MS, terms.node.margin_ms),
             witnesses: Vec::new(),
             ask_witnesses_ms: 0,
             audit: Audit::default(),
@@ -95,8 +107,14 @@ impl Node {
             compiled_at_ms: 0,
             waiting: Vec::new(),
         };
-        node.lease = Lease::new(terms, node.clock_ms(0));
+        node.begin_lease(terms, node.clock_ms(0));
         node
+    }
+
+    /// Begins the lease of a registration that was requested at this time.
+    pub(super) fn begin_lease(&mut self, terms: Terms, asked_ms: u64) {
+        self.lease = Lease::with_times(asked_ms, terms.node);
+        self.open_until_ms = self.lease.until_ms();
     }
 
     /// Starts the node again, with nothing in its memory.
@@ -108,7 +126,7 @@ impl Node {
             .iter_mut()
             .for_each(|peer| (peer.heard_ms, peer.is_dead) = (now_ms, false));
         *self = Self::new(me, terms, (self.clock_ahead_ms, self.clock_ppm), nodes, matches);
-        self.lease = Lease::new(terms, self.clock_ms(now_ms));
+        self.open_until_ms = 0;
         self.peers = peers;
         self.is_registered = false;
         self.read_at_ms = now_ms;
@@ -129,13 +147,15 @@ impl Node {
 
     /// This time, as the machines of a match take it.
     pub(super) fn moment(&self, now_ms: u64, index: usize) -> Moment {
+        let clock_ms = self.clock_ms(now_ms);
         match index {
-            MEMORY_MATCH => Moment::without_lease(self.clock_ms(now_ms)),
-            _ => {
-                let mut moment = self.lease.at(self.clock_ms(now_ms));
-                moment.paired_until_ms = moment.paired_until_ms.min(self.support.until_ms());
-                moment
-            }
+            MEMORY_MATCH => Moment::without_lease(clock_ms),
+            _ => Moment::under_lease(
+                clock_ms,
+                self.open_until_ms,
+                self.pairs_longer_ms,
+                self.support.until_ms(),
+            ),
         }
     }
 

@@ -1,23 +1,26 @@
 //! Single faults, and what players notice of them.
 
 use super::node::{MEMORY_MATCH, Running};
-use super::world::{EARLY_MS, POLL_MS, TERMS, World};
+use super::world::{EARLY_MS, LONG_TERMS, POLL_MS, TERMS, World};
 use crate::owner::{self, Owner, WaitsFor};
 use crate::row::Configuration;
 use crate::testing::Life;
+use crate::watch::Terms;
 
 /// A client hears what came of its input with the next question, so it waits for about two without any fault.
 const NOTHING_MS: u64 = 400;
 
+/// How long a pair holds its lease after it has requested a renewal.
+const PAIR_HOLDS_MS: u64 = TERMS.pair_lease_ms - TERMS.node.margin_ms;
+
 /// A cluster without faults. Every match has a backup, except one that keeps none.
 fn calm() -> World {
-    calm_with(3, TERMS.paired_ms)
+    calm_with(3, TERMS)
 }
 
-fn calm_with(nodes: usize, paired_ms: u64) -> World {
-    let fits = |world: World| {
-        (world.store.rows.len(), world.nodes.len(), world.terms.paired_ms) == (MEMORY_MATCH + 1, nodes, paired_ms)
-    };
+fn calm_with(nodes: usize, terms: Terms) -> World {
+    let fits =
+        |world: World| (world.store.rows.len(), world.nodes.len(), world.terms) == (MEMORY_MATCH + 1, nodes, terms);
     let seed = (0..)
         .find(|seed| fits(World::new(*seed)))
         .expect("one in eighteen fits");
@@ -76,8 +79,8 @@ impl World {
 fn players_do_not_notice_an_outage_of_the_database() {
     let mut world = calm();
     let before = world.changes();
-    world.store_away_until_ms = world.now_ms + TERMS.paired_ms - TERMS.alone_ms / 2;
-    world.advance(3 * TERMS.paired_ms);
+    world.store_away_until_ms = world.now_ms + PAIR_HOLDS_MS - 2 * TERMS.node.renew_every_ms;
+    world.advance(3 * PAIR_HOLDS_MS);
     assert!(world.longest_wait_ms() < NOTHING_MS, "{} ms", world.longest_wait_ms());
     assert_eq!(world.changes(), before);
 }
@@ -168,21 +171,21 @@ fn a_match_of_which_both_nodes_are_gone_is_lost_and_not_forgotten() {
     for node in [configuration.owner].into_iter().chain(configuration.backup) {
         world.stop_node(node, Running::No, u64::MAX / 2);
     }
-    world.advance(TERMS.paired_ms - 2_000);
+    world.advance(PAIR_HOLDS_MS - 2_000);
     assert!(!world.store.rows[0].is_over, "they may be alive");
-    world.advance(TERMS.margin_ms + 6_000);
+    world.advance(TERMS.node.margin_ms + 6_000);
     assert!(world.store.rows[0].is_over);
 }
 
 #[test]
 fn a_majority_does_not_wait_for_the_whole_lease_of_a_pair_that_is_gone() {
-    let mut world = calm_with(5, 14_000);
+    let mut world = calm_with(5, LONG_TERMS);
     let configuration = world.store.rows[0].configuration.clone();
     for node in [configuration.owner].into_iter().chain(configuration.backup) {
         world.stop_node(node, Running::No, u64::MAX / 2);
     }
     world.advance(EARLY_MS);
     assert!(!world.store.rows[0].is_over, "they may be alive");
-    world.advance(TERMS.margin_ms + 4_000);
+    world.advance(TERMS.node.margin_ms + 4_000);
     assert!(world.store.rows[0].is_over);
 }

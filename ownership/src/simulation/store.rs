@@ -2,8 +2,8 @@
 
 use std::rc::Rc;
 
-use crate::quorum::{self, Renewal};
-use crate::row::{Claim, Configuration, FIRST_EPOCH, Row, Swap};
+use crate::quorum::Renewal;
+use crate::row::{self, Claim, Configuration, FIRST_EPOCH, Row, Swap};
 use crate::testing::Life;
 use crate::testing::game::Game;
 
@@ -26,7 +26,8 @@ pub(super) enum Ask {
 pub(super) enum Reply {
     /// The node is registered under this life.
     Registered,
-    /// Another life of the node is registered.
+    Renewed,
+    /// The row has another life of the node, or a later renewal.
     Superseded,
     All(Vec<NodeRow>, Vec<(Row<Life>, bool)>),
     Row(usize, Row<Life>),
@@ -34,45 +35,15 @@ pub(super) enum Reply {
     Saved,
 }
 
-#[derive(Debug, Clone)]
-pub(super) struct NodeRow {
-    pub(super) life: Life,
-    pub(super) stamp: u64,
-    /// When it was renewed, by the simulation's clock.
-    pub(super) renewed_ms: u64,
-    pub(super) renewal: Renewal<u8>,
-    pub(super) votes: Vec<u8>,
-}
-
-impl NodeRow {
-    fn new(life: Life) -> Self {
-        let renewal = Renewal {
-            number: 0,
-            witnesses: Vec::new(),
-        };
-        Self {
-            life,
-            stamp: 0,
-            renewed_ms: 0,
-            renewal,
-            votes: Vec::new(),
-        }
-    }
-
-    pub(super) fn is_given_up(&self) -> bool {
-        quorum::is_given_up(self.renewal.witnesses.len(), self.votes.len())
-    }
-
-    pub(super) fn awaits_vote_of(&self, name: u8) -> bool {
-        self.renewal.witnesses.contains(&name) && !self.votes.contains(&name)
-    }
-}
+pub(super) type NodeRow = row::NodeRow<Life, u8>;
 
 #[derive(Debug)]
 pub(super) struct Store {
     /// How far the clock of the database is ahead of the simulation's.
     pub(super) clock_ahead_ms: i64,
     pub(super) nodes: Vec<NodeRow>,
+    /// When each node's row was renewed, by the simulation's clock.
+    pub(super) renewed_ms: Vec<u64>,
     pub(super) rows: Vec<Row<Life>>,
     saves: Vec<Option<Rc<Game>>>,
 }
@@ -93,7 +64,8 @@ impl Store {
         });
         Self {
             clock_ahead_ms: 1 << 40,
-            nodes: (0..nodes).map(|name| NodeRow::new((name, 1))).collect(),
+            nodes: (0..nodes).map(|name| NodeRow::new((name, 1), 0)).collect(),
+            renewed_ms: vec![0; nodes.into()],
             rows: rows.collect(),
             saves: vec![None; matches],
         }
@@ -102,30 +74,28 @@ impl Store {
     pub(super) fn answer(&mut self, now_ms: u64, from: Life, ask: Ask) -> Reply {
         let clock_ms = now_ms.saturating_add_signed(self.clock_ahead_ms);
         match ask {
-            Ask::Register | Ask::Renew(_) => {
+            Ask::Register => {
                 let row = &mut self.nodes[usize::from(from.0)];
-                if matches!(ask, Ask::Register) && row.life.1 < from.1 {
-                    *row = NodeRow::new(from);
+                if row.life.1 < from.1 {
+                    *row = NodeRow::new(from, clock_ms);
                 }
                 if row.life != from {
                     return Reply::Superseded;
                 }
-                // Each renewal changes the stamp, also when the clock was set back.
-                (row.stamp, row.renewed_ms) = (clock_ms.max(row.stamp + 1), now_ms);
-                row.votes.clear();
-                if let Ask::Renew(renewal) = ask
-                    && renewal.number > row.renewal.number
-                {
-                    row.renewal = renewal;
-                }
+                // The node counts its lease from whichever of its requests is answered.
+                row.stamp += 1;
+                self.renewed_ms[usize::from(from.0)] = now_ms;
                 Reply::Registered
             }
-            Ask::GiveUp(life, renewal) => {
-                let is_registered = self.nodes[usize::from(from.0)].life == from;
-                let row = &mut self.nodes[usize::from(life.0)];
-                if is_registered && (row.life, row.renewal.number) == (life, renewal) && row.awaits_vote_of(from.0) {
-                    row.votes.push(from.0);
+            Ask::Renew(renewal) => {
+                if !self.nodes[usize::from(from.0)].renew(&from, renewal, clock_ms) {
+                    return Reply::Superseded;
                 }
+                self.renewed_ms[usize::from(from.0)] = now_ms;
+                Reply::Renewed
+            }
+            Ask::GiveUp(life, renewal) => {
+                self.nodes[usize::from(life.0)].give_up(&life, renewal, from.0);
                 Reply::Saved
             }
             Ask::ReadAll => {

@@ -10,23 +10,27 @@ use rand_xoshiro::rand_core::{Rng, SeedableRng};
 use super::client::{Client, Told};
 use super::node::{Node, Running};
 use super::store::{Ask, Reply, Store};
-use crate::lease::Terms;
+use crate::lease::LeaseTimes;
 use crate::message::ToOwner;
 use crate::row::Claim;
 use crate::testing::game::CLIENTS;
 use crate::testing::invariants::{Broken, Heard};
 use crate::testing::{Life, Message};
+use crate::watch::Terms;
 
 /// Leases are short here, so that they run out often.
 pub(super) const TERMS: Terms = Terms {
-    alone_ms: 3_000,
-    paired_ms: 7_000,
-    margin_ms: 2_000,
+    node: LeaseTimes {
+        lasts_ms: 5_000,
+        renew_every_ms: 750,
+        margin_ms: 2_000,
+    },
+    pair_lease_ms: 9_000,
 };
 
 /// In every other seed the lease of a pair outlasts the faults, so that only witnesses can end it in time.
-const LONG_TERMS: Terms = Terms {
-    paired_ms: 14_000,
+pub(super) const LONG_TERMS: Terms = Terms {
+    pair_lease_ms: 16_000,
     ..TERMS
 };
 /// How long the lease of a pair holds without the database and without a majority.
@@ -357,7 +361,7 @@ impl World {
         self.counts.claimed_early += u64::from(claim.from.backup.is_some() && owner.is_given_up());
         let is_healthy = match owner.life == from {
             true => self.nodes[usize::from(from.0)].hosts[index].rebuilding.as_ref() == Some(&claim.from),
-            false => self.now_ms < owner.renewed_ms + self.terms.alone_ms / 6,
+            false => self.now_ms < self.store.renewed_ms[usize::from(owner.life.0)] + self.terms.node.lasts_ms / 10,
         };
         if is_healthy {
             Err(Broken::NoHealthyMatchIsWrittenOff)

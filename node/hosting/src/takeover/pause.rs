@@ -1,7 +1,7 @@
 //! When players are told that matches are paused, because the store did not renew the lease that they depend on, and
 //! how long the pause was.
 //!
-//! Pure. The pause itself is not decided here, but to the millisecond in `cluster::lease` and `owner::fence`. These are
+//! Pure. The pause itself is not decided here, but to the millisecond in `ownership::lease` and `owner::fence`. These are
 //! notices for people: if a node was suspended and renews its lease as soon as it wakes, there is none.
 
 #![deny(clippy::disallowed_methods)]

@@ -1,5 +1,5 @@
-//! Renews this node's lease, tells its witnesses, and asks them to vouch for it while renewals fail. This is the driver of `cluster::lease` and
-//! of `rookery_ownership::quorum::Support`; both end in the fence.
+//! Renews this node's lease, tells its witnesses, and asks them to vouch for it while renewals fail. This is the driver of
+//! `rookery_ownership::lease` and of `rookery_ownership::quorum::Support`; both end in the fence.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,9 +8,9 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use rookery_base::clock::boot_ms;
-use rookery_cluster::lease::{Effect, Input, Lease};
 use rookery_cluster::member::node_id;
 use rookery_executor::fence::Holds;
+use rookery_ownership::lease::{Effect, Input, Lease};
 use rookery_ownership::quorum::Support;
 use rookery_protocol::NodeName;
 use rookery_protocol::peer::{self, PeerAnswer, PeerRequest};

@@ -82,6 +82,15 @@ fn a_store_that_does_not_answer_is_asked_again_soon() {
     assert!(lease.next_wake_ms().is_some_and(|wake_ms| wake_ms <= 3_100));
 }
 
+#[test]
+fn the_lease_of_a_pair_ends_with_its_term_or_its_support_and_never_before_the_shorter_one() {
+    let ends = |supported_until_ms| {
+        let moment = Moment::under_lease(0, 100, 900, supported_until_ms);
+        (moment.alone_until_ms, moment.paired_until_ms)
+    };
+    assert_eq!([u64::MAX, 400, 50].map(ends), [(100, 1_000), (100, 400), (100, 100)]);
+}
+
 /// The simulation. Each seed is one run; `ROOKERY_SEED=n` runs only that one.
 mod world {
     use std::collections::BTreeMap;
@@ -90,7 +99,7 @@ mod world {
     use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
     use super::super::*;
-    use rookery_ownership::save_schedule::SaveSchedule;
+    use crate::save_schedule::SaveSchedule;
 
     const SEEDS: u64 = 60;
     const NODES: usize = 3;
