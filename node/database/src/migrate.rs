@@ -2,12 +2,14 @@
 //!
 //! The table `meta` holds the version of the schema and the oldest build that can use it. An older schema is migrated.
 //! A newer one is used as it is, because migrations only add. A database that needs a newer build is refused.
+//! No migration begins beside live nodes of a release before the previous one (`migrate/outdated.rs`).
 //!
 //! An empty database gets all migrations in one transaction. Any other may be large and in use, and gets them in short steps
 //! (`migrate/step.rs`, `migrate/runner.rs`). Both ways give the same schema, and any number of nodes may start at once.
 
 mod backfill;
 mod link;
+mod outdated;
 mod pending;
 mod postgres;
 mod runner;
@@ -29,12 +31,12 @@ use super::StoreError;
 use super::sql::{Database, Row, Sql, Transaction, args, transact};
 
 /// The number of this build, which is compared with `min_build` in the database. It rises with every release that adds a migration.
-pub const BUILD: u64 = 10;
+pub const BUILD: u64 = 11;
 
 /// One migration. Its number is its position in the list, counted from 1.
 pub struct Migration {
     pub sql: Sql,
-    /// The oldest build that can use the database afterwards. It rises one release after something is no longer used.
+    /// The oldest build that can use the database afterwards, and from the start of a run that will apply this migration.
     pub min_build: u64,
 }
 
@@ -176,6 +178,11 @@ pub const MIGRATIONS: &[Migration] = &[
     Migration {
         sql: migration!("0032_kept_recordings"),
         min_build: 1,
+    },
+    Migration {
+        sql: migration!("0033_neighbours"),
+        // The build of 0.4.0.
+        min_build: 10,
     },
 ];
 

@@ -308,6 +308,8 @@ async fn a_unique_index_that_the_rows_violate_stops_the_migration_and_refuses_no
     .await;
     let error = run_to_end(&database, &migrations).await.unwrap_err();
     assert!(format!("{error:?}").to_lowercase().contains("unique"), "{error:?}");
+    // Older builds are locked out from the first step on.
+    assert_eq!(number(&database, "select min_build as number from meta").await, 2);
     let twins = Sql::both("insert into players (id, name, created_at) values ('s', 'Bo', 1), ('t', 'Bo', 1)");
     run(&database, &twins).await;
 

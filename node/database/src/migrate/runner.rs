@@ -1,6 +1,7 @@
 //! Applies migrations to a database that is in use: waits for its turn, runs the steps, and tries again after a failure.
 //!
 //! There is no limit to how long that takes. Only a database that is away, or a step that fails again and again, ends it early.
+//! Live nodes that are too old keep it from beginning.
 
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use rookery_boxed::boxed;
 use tokio::time::Instant;
 
 use super::link::{Link, is_cancelled, is_contention, refusal};
+use super::outdated::{RenewalWatch, listed};
 use super::status::Status;
 use super::step::{Kind, Step, steps};
 use super::turn::{Claim, Claimant, Position, claim};
@@ -50,15 +52,15 @@ impl<'a> Runner<'a> {
 
     /// Returns when no migration is pending, whichever process has applied them. The database must have the first one.
     pub async fn run(&self, database: &Database) -> Result<(), StoreError> {
-        let mut claimant = Claimant {
-            own: None,
-            silent: None,
-        };
+        let mut claimant = Claimant::default();
         let ended = tokio::select! {
             ended = self.persist(database, &mut claimant) => ended,
             never = self.status.keep_logging() => match never {},
         };
-        if let Err(error) = &ended {
+        // A refusal to begin says all that there is to say.
+        if let Err(error) = &ended
+            && !matches!(error, StoreError::Url { .. })
+        {
             if let Some(turn) = claimant.own {
                 turn.release(database).await;
             }
@@ -78,11 +80,20 @@ impl<'a> Runner<'a> {
         let mut away_since = None;
         // The other process's count of renewals and since when it has been that; where this one has failed, and how often.
         let (mut heard, mut failed) = (None::<(u64, Instant)>, (Position::default(), 0));
+        let (mut watch, began) = (RenewalWatch::default(), Instant::now());
         loop {
             let silent = heard.filter(|(_, since)| since.elapsed() >= self.silence);
             claimant.silent = silent.map(|(renewal, _)| renewal);
-            let outage = match claim(database, self.migrations.len(), self.build, *claimant).await {
+            let outage = match claim(database, self.migrations, self.build, claimant).await {
                 Ok(Claim::NothingPending) => return Ok(()),
+                Ok(Claim::Outdated(nodes)) => {
+                    self.status
+                        .wait("waiting to see whether older nodes still run", listed(&nodes));
+                    if watch.have_stopped(&nodes, began.elapsed().as_millis() as u64)? {
+                        claimant.stopped = nodes;
+                    }
+                    None
+                }
                 Ok(Claim::Theirs { renewal, doing }) => {
                     self.status.wait("waiting for another process that migrates", doing);
                     heard = heard
@@ -146,10 +157,7 @@ impl<'a> Runner<'a> {
                 self.status.begin_step(number, to);
                 run_step(work, step).await?;
             }
-            let min_build = migration.min_build;
-            let mut record = format!(
-                "update meta set schema_version = {number}, min_build = case when min_build < {min_build} then {min_build} else min_build end"
-            );
+            let mut record = format!("update meta set schema_version = {number}");
             if number == to {
                 record += "; drop table migrating";
             }

@@ -7,8 +7,9 @@
 use std::time::Duration;
 
 use super::link::literal;
+use super::outdated::{self, OutdatedNode};
 use super::status::Status;
-use super::{HAS_TABLE, has_table, read_meta};
+use super::{HAS_TABLE, Migration, has_table, read_meta};
 use crate::sql::{Arg, Database, Sql, args, transact};
 use crate::{StoreError, deadline, timed};
 
@@ -36,6 +37,8 @@ const TAKE: Sql =
 const RENEW: Sql = Sql::both("update migrating set renewal = renewal + 1, doing = $2 where holder = $1");
 
 const RELEASE: Sql = Sql::both("update migrating set holder = 0 where holder = $1");
+
+const RAISE_MIN_BUILD: Sql = Sql::both("update meta set min_build = $1");
 
 const UNFINISHED: Sql = Sql::both("select 1 from migrating, meta where version = schema_version");
 
@@ -75,30 +78,47 @@ impl Position {
 pub(super) struct Turn(u64);
 
 /// What a process may take the turn from, besides from nobody.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Default)]
 pub(super) struct Claimant {
     /// The turn that it had before.
     pub(super) own: Option<Turn>,
     /// A count of renewals that has stood still for long enough.
     pub(super) silent: Option<u64>,
+    /// Rows of outdated nodes that have stood still for long enough.
+    pub(super) stopped: Vec<OutdatedNode>,
 }
 
 pub(super) enum Claim {
     NothingPending,
     Mine(Turn, Position),
-    Theirs { renewal: u64, doing: String },
+    Theirs {
+        renewal: u64,
+        doing: String,
+    },
+    /// These nodes may be running, and nothing was changed.
+    Outdated(Vec<OutdatedNode>),
 }
 
 pub(super) async fn claim(
     database: &Database,
-    newest: usize,
+    migrations: &[Migration],
     build: u64,
-    claimant: Claimant,
+    claimant: &Claimant,
 ) -> Result<Claim, StoreError> {
     let claiming = transact(database, async |transaction| {
-        let version = read_meta(transaction, build).await?.version;
-        if version >= newest {
+        let meta = read_meta(transaction, build).await?;
+        let version = meta.version;
+        let pending = migrations.iter().skip(version);
+        let Some(min_build) = pending.map(|migration| migration.min_build).max() else {
             return Ok(Claim::NothingPending);
+        };
+        if min_build > meta.min_build {
+            let nodes = outdated::read(transaction).await?;
+            if !nodes.iter().all(|node| claimant.stopped.contains(node)) {
+                return Ok(Claim::Outdated(nodes));
+            }
+            // Before the first step, so that no outdated node starts during a long migration.
+            transaction.change(&RAISE_MIN_BUILD, args![min_build]).await?;
         }
         if transaction.row(&HAS_TABLE, args![TABLE]).await?.is_none() {
             transaction.script(&CREATE).await?;

@@ -1,0 +1,122 @@
+//! Keeps a migration from beginning beside live nodes of a release before the previous one, which cannot share a cluster with this build.
+//!
+//! A stopped cluster may skip releases. A node that stopped in order says so in its row. The row of one that crashed looks like that of a
+//! live node, whatever its age: the database may just have come back. So such rows are watched for the length of a lease, which has been
+//! the same in every release.
+#![deny(clippy::disallowed_methods)]
+
+use rookery_config::Timing;
+
+use crate::StoreError;
+use crate::sql::{Sql, Transaction, args};
+
+/// The major and minor number of the release before this one.
+const PREVIOUS: (u32, u32) = (0, 4);
+
+const LEASE_MS: u64 = Timing::DEFAULT.node.lasts_ms;
+
+/// The first schema has these columns.
+const OPEN_LIVES: Sql = Sql::both("select name, version, renewed_at from nodes where renewed_at > 0 order by name");
+
+/// The row of a node of a release before the previous one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct OutdatedNode {
+    name: String,
+    version: String,
+    renewed_at_ms: u64,
+}
+
+/// Returns the outdated nodes that have not stopped in order.
+pub(super) async fn read(transaction: &mut Transaction) -> Result<Vec<OutdatedNode>, StoreError> {
+    let mut nodes = Vec::new();
+    for row in transaction.rows(&OPEN_LIVES, args![]).await? {
+        let version: String = row.get("version")?;
+        if release(&version).is_some_and(|release| release < PREVIOUS) {
+            nodes.push(OutdatedNode {
+                name: row.get("name")?,
+                version,
+                renewed_at_ms: row.unsigned("renewed_at")?,
+            });
+        }
+    }
+    Ok(nodes)
+}
+
+fn release(version: &str) -> Option<(u32, u32)> {
+    let mut numbers = version.split('.').map(str::parse);
+    Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
+}
+
+/// Lists nodes with their versions.
+pub(super) fn listed<'a>(nodes: impl IntoIterator<Item = &'a OutdatedNode>) -> String {
+    let names = nodes
+        .into_iter()
+        .map(|node| format!("{} ({})", node.name, node.version));
+    names.collect::<Vec<_>>().join(", ")
+}
+
+/// Tells from successive readings of [`read`] whether an outdated node runs.
+#[derive(Debug, Default)]
+pub(super) struct RenewalWatch {
+    /// The first reading that had nodes, and its time.
+    first: Option<(Vec<OutdatedNode>, u64)>,
+}
+
+impl RenewalWatch {
+    /// Returns whether all these nodes have stopped, or false if that is still unknown.
+    ///
+    /// # Errors
+    /// When a node has renewed its row, or registered, since the first reading.
+    pub(super) fn have_stopped(&mut self, nodes: &[OutdatedNode], now_ms: u64) -> Result<bool, StoreError> {
+        let (first, since_ms) = self.first.get_or_insert_with(|| (nodes.to_vec(), now_ms));
+        if nodes.iter().all(|node| first.contains(node)) {
+            return Ok(now_ms - *since_ms >= LEASE_MS);
+        }
+        let latest_ms = nodes.iter().map(|node| node.renewed_at_ms).max().unwrap_or(0);
+        let live = nodes.iter().filter(|node| latest_ms - node.renewed_at_ms < LEASE_MS);
+        let (nodes, previous) = (listed(live), format!("{}.{}.0", PREVIOUS.0, PREVIOUS.1));
+        let problem = format!(
+            "nodes that are too old for a cluster with {} use this database: {nodes}. Nothing was migrated. Upgrade them to {previous} \
+             first, one release at a time, or stop them all",
+            env!("CARGO_PKG_VERSION")
+        );
+        Err(StoreError::Url { problem })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn node(name: &str, renewed_at_ms: u64) -> OutdatedNode {
+        OutdatedNode {
+            name: name.into(),
+            version: "0.3.0".into(),
+            renewed_at_ms,
+        }
+    }
+
+    #[test]
+    fn the_previous_release_is_the_one_before_the_package() {
+        assert_eq!(release(env!("CARGO_PKG_VERSION")), Some((PREVIOUS.0, PREVIOUS.1 + 1)));
+    }
+
+    #[test]
+    fn rows_that_stand_still_for_a_lease_are_of_stopped_nodes() {
+        let mut watch = RenewalWatch::default();
+        assert!(!watch.have_stopped(&[node("a", 5), node("b", 7)], 100).unwrap());
+        assert!(!watch.have_stopped(&[node("b", 7)], 99 + LEASE_MS).unwrap());
+        assert!(watch.have_stopped(&[node("b", 7)], 100 + LEASE_MS).unwrap());
+    }
+
+    #[test]
+    fn a_renewal_or_a_registration_is_refused_with_the_nodes_and_the_release_to_go_through() {
+        for later in [[node("a", 5), node("b", 8)], [node("a", 5), node("c", 7)]] {
+            let mut watch = RenewalWatch::default();
+            watch.have_stopped(&[node("a", 5), node("b", 7)], 0).unwrap();
+            let refusal = watch.have_stopped(&later, LEASE_MS).unwrap_err().to_string();
+            assert!(refusal.contains(&listed(&later)), "{refusal}");
+            assert!(refusal.contains("to 0.4.0 first"), "{refusal}");
+        }
+    }
+}
