@@ -12,7 +12,7 @@
 #     --sessions 300       sessions of the greedy player
 #     --released PATH      the version before; else that of ROOKERY_RELEASED, or of `scripts/tools/released --release`
 #     --binary PATH        the version after; else ROOKERY_BIN, or a build with the profile `dist`. Give both the same optimisation
-#     --only-released      the released version in both roles. With 0.2.0 as --released it must fail
+#     --only-released      the released version in both roles
 #     --short              the form of the tests: dev builds, 2,000 players, no zod, and no check of times or of the share of successes
 #     --write              puts the table of the seeds into docs/internals/chaos.md
 #     --logs DIR           for the nodes' logs and each seed's report, instead of a new directory in target/chaos

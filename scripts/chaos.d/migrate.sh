@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Upgrades large databases of three releases, on SQLite and PostgreSQL, while an older node works on them: once undisturbed, and once
+# Upgrades large databases of two releases, on SQLite and PostgreSQL, while an older node works on them: once undisturbed, and once
 # with the migration killed halfway and the older node restarted. The runs are the tests of tests/tests/upgrade/at_size.rs.
 #
 #     scripts/chaos migrate [--rows 10000000] [WORD...]
 #
 # --rows is the number of values; players, lines of chat and the backend's tables have a tenth as many rows each. With words, only the runs
-# with one of them in their names (sqlite, postgres, 8de8104, e33e6ba, 1eb9e4eb). Ten million values need about 10 GB in TMPDIR.
-# ROOKERY_BIN is used instead of the dev build, and ROOKERY_MIGRATE_RUNS instead of the built tests. ROOKERY_BIN_8DE8104 names a binary of
-# that release; without it only its statements are issued.
+# with one of them in their names (sqlite, postgres, 8de8104, e088785c). Ten million values need about 10 GB in TMPDIR.
+# ROOKERY_BIN is used instead of the dev build, and ROOKERY_MIGRATE_RUNS instead of the built tests. Of 8de8104 no binary runs:
+# only its statements are issued.
 # Exits 1 when a statement of the older node has failed, or has waited for a second.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -25,7 +25,7 @@ while (($# > 0)); do
         --help) sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' scripts/chaos.d/migrate.sh && exit ;;
         --rows) rows=${2:-} && shift ;;
         sqlite | postgres) words+=("at_size::a_$1") ;;
-        8de8104 | e33e6ba | 1eb9e4eb) words+=("of_$1_is_upgraded") ;;
+        8de8104 | e088785c) words+=("of_$1_is_upgraded") ;;
         *) refuse "there is no option or run $1; see --help" ;;
     esac
     [[ $rows =~ ^[1-9][0-9]{2,9}$ ]] || refuse "--rows is a number, 100 or more"
@@ -43,11 +43,10 @@ if [[ -z ${ROOKERY_MIGRATE_RUNS:-} ]]; then
     ROOKERY_MIGRATE_RUNS=$(program 'upgrade-[0-9a-f]*')
 fi
 ROOKERY_RELEASED=${ROOKERY_RELEASED:-$(dirname "$(scripts/tools/released)")}
-ROOKERY_EARLIER=${ROOKERY_EARLIER:-$(dirname "$(scripts/tools/released --earlier)")}
 
 output=$(mktemp)
 trap 'rm -f "$output"' EXIT
-export ROOKERY_BIN ROOKERY_RELEASED ROOKERY_EARLIER ROOKERY_MIGRATE_ROWS=$rows
+export ROOKERY_BIN ROOKERY_RELEASED ROOKERY_MIGRATE_ROWS=$rows
 status=0
 scripts/with-postgres "$ROOKERY_MIGRATE_RUNS" --include-ignored --test-threads 1 --nocapture --quiet "${words[@]:-at_size::}" |
     tee "$output" >&2 || status=1

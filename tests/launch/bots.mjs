@@ -2,9 +2,9 @@
 //
 // Pairs at tables wait for each answer, so they ask less while the cluster is slow. Visitors arrive on time, whatever happens.
 
+import { sleep } from "../rig/waiting.mjs";
 import { CallRefused, connect, signIn, sync } from "./client.mjs";
 import { GOLD, MODULE } from "./game.mjs";
-import { sleep } from "./waiting.mjs";
 
 const AFTER_FAILURE_MS = 500;
 
@@ -59,8 +59,7 @@ export async function makeMove(seats) {
   const { state } = seat.synced;
   const seen = summary(state);
   const move = state.turn ? moveOf(state, seated(seat).hand) : { type: "ready" };
-  // The template of 0.2.0 reads `do` in place of `type`.
-  await seat.match.send({ ...move, do: move.type });
+  await seat.match.send(move);
   await agreement(seats, seen);
 }
 

@@ -1,4 +1,4 @@
--- Fills a database in the schema of 0.3.0 or 0.2.0, in which the module `cards` is published. psql's variable `players` is a multiple of
+-- Fills a database in the schema of 0.4.0, in which the module `cards` is published. psql's variable `players` is a multiple of
 -- 100. players.mjs knows the id, the device and the gold of player `i` too.
 
 set jit = off;
@@ -52,11 +52,7 @@ insert into relations (player, kind, target, state, role, tries, at)
     from people p join clans c on c.i = p.i % :large where p.i >= :players - 990 * :large on conflict do nothing;
 insert into inboxes (player) select id from people;
 
--- 0.2.0 lacks this table.
-select to_regclass('group_sizes') is not null as has_sizes \gset
-\if :has_sizes
 insert into group_sizes (id, members) select target, count(*) from relations group by target;
-vacuum (freeze, analyze) group_sizes;
-\endif
 
-vacuum (freeze, analyze) players, credentials, storage, counters, ledger, board_scores, board_marks, player_groups, relations, inboxes;
+vacuum (freeze, analyze) players, credentials, storage, counters, ledger, board_scores, board_marks, player_groups, relations, inboxes,
+    group_sizes;

@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { environment } from "./nodes.mjs";
+import { environment } from "../rig/node.mjs";
 
 export const MODULE = "cards";
 /** Amounts of gold, as the template and extras.ts have them. */
@@ -32,9 +32,7 @@ export async function buildGame(dir, { released, binary, isShort }) {
   if (!rules.includes(exported)) throw new Error(`the template's match.ts lacks the line: ${exported}`);
   const gates = "export const gates = {";
   const extended = rules.replace(exported, 'import { gates as extraGates } from "./extras.ts";\nexport { functions } from "./extras.ts";');
-  // The template of 0.2.0 has no gates of its own.
-  const gated = extended.includes(gates) ? extended : `${extended}${gates}};\n`;
-  writeFileSync(join(project, "match.ts"), gated.replace(gates, `${gates} ...extraGates,`));
+  writeFileSync(join(project, "match.ts"), extended.replace(gates, `${gates} ...extraGates,`));
   if (!isShort) {
     const zod = new URL("../games/node_modules/zod", import.meta.url);
     if (!existsSync(zod)) throw new Error("zod is not installed: scripts/chaos launch installs it in tests/games");

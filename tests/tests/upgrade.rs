@@ -1,11 +1,10 @@
 //! Released means released: what the released version wrote, said and took is read, said and taken by this one, and nodes of both are
 //! one cluster. `scripts/test upgrade` builds that version and says where it is; without it these tests say so and ask nothing.
 //!
-//! The tests that need `earlier` are about a node of 0.2.0, which only `scripts/test all` builds. What each release stored is kept in
+//! The tests that need `earlier` are about 0.3.0, which only `scripts/test all` builds. What each release stored is kept in
 //! `tests/kept/format-<n>`, and the tests of those files need no other binary.
 
 mod upgrade {
-    mod admission;
     mod at_size;
     mod both;
     mod commands;
@@ -13,21 +12,19 @@ mod upgrade {
     mod configuration;
     mod conversation;
     mod databases;
-    mod deploying;
     mod directory;
+    mod features;
     mod frames;
     mod guarded;
     mod kept;
     mod launch;
     mod metrics;
-    mod passwords;
+    mod outdated;
     mod patches;
     mod recordings;
     mod released;
     mod rolling_back;
-    mod rows;
     mod scripts;
     mod secrets;
-    mod senders;
     mod sign_ins;
 }

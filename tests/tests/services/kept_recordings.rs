@@ -160,23 +160,3 @@ async fn the_operator_overrules_the_gate_and_bounds_seated_spectators() {
     let refused = format!("{:?}", ana.ask("replay.open", json!({"match": id})).await.unwrap_err());
     assert!(refused.contains("matches.record leaves it out"), "{refused}");
 }
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs released"]
-async fn a_released_node_drops_marks_without_harm() {
-    let released = std::env::var_os("ROOKERY_RELEASED").expect("scripts/test builds the released version");
-    let program = std::path::Path::new(&released).join("rookery");
-    let cluster = TestCluster::builder(2).program_on(1, &program).start().await;
-    publish(&cluster, GATE).await;
-    let id = cluster.node(0).guest(Encoding::Json).await.create("pitch").await;
-    let ana = seated(&cluster, 0, &id).await;
-    for (n, node, mark) in [(1, 0, "here"), (2, 1, "there"), (3, 1, "there"), (4, 0, "back")] {
-        move_to(&cluster, &id, node).await;
-        pair(&cluster, 0, &id).await;
-        play(&ana, &id, n, json!({"mark": mark})).await;
-    }
-    let is_marked = async || count(&cluster, "recording_marks where text = 'back'").await == 1;
-    eventually("marks count again", is_marked).await;
-    let log = command(&cluster, 0, &format!("match logs {id}")).await;
-    assert!(!log.contains("an answer has reached"), "{log}");
-}

@@ -20,9 +20,6 @@ use super::released::Released;
 const ROWS: &str = "ROOKERY_MIGRATE_ROWS";
 const ROWS_IN_CI: u64 = 4_000;
 
-/// The binary of 8de8104, if there is one.
-const FIRST_BINARY: &str = "ROOKERY_BIN_8DE8104";
-
 const FILE: &str = "rookery.db";
 
 /// Longer than the period of the older node's sweeps, except those that it makes only at its start.
@@ -38,26 +35,19 @@ struct Release {
 }
 
 impl Release {
+    /// The schema that takes the longest steps. No release that may run beside this one has it, so a prober stands in for the node.
     fn first() -> Self {
         Self {
             commit: "8de8104",
             migrations: 7,
-            program: std::env::var_os(FIRST_BINARY).map(PathBuf::from),
+            program: None,
         }
     }
 
-    fn second() -> Self {
+    fn previous() -> Self {
         Self {
-            commit: "e33e6ba",
-            migrations: 20,
-            program: Some(Released::earlier().program()),
-        }
-    }
-
-    fn third() -> Self {
-        Self {
-            commit: "1eb9e4eb",
-            migrations: 25,
+            commit: "e088785c",
+            migrations: 32,
             program: Some(Released::find().program()),
         }
     }
@@ -79,38 +69,26 @@ enum Kill {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sqlite_file_of_8de8104_is_upgraded_under_its_node() {
+async fn a_sqlite_file_of_8de8104_is_upgraded_under_a_writer() {
     upgrade(Release::first(), Kind::Sqlite).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
-async fn a_postgres_database_of_8de8104_is_upgraded_under_its_node() {
+async fn a_postgres_database_of_8de8104_is_upgraded_under_a_writer() {
     upgrade(Release::first(), Kind::Postgres).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs earlier"]
-async fn a_sqlite_file_of_e33e6ba_is_upgraded_under_its_node() {
-    upgrade(Release::second(), Kind::Sqlite).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs earlier, PostgreSQL"]
-async fn a_postgres_database_of_e33e6ba_is_upgraded_under_its_node() {
-    upgrade(Release::second(), Kind::Postgres).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
-async fn a_sqlite_file_of_1eb9e4eb_is_upgraded_under_its_node() {
-    upgrade(Release::third(), Kind::Sqlite).await;
+async fn a_sqlite_file_of_e088785c_is_upgraded_under_its_node() {
+    upgrade(Release::previous(), Kind::Sqlite).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released, PostgreSQL"]
-async fn a_postgres_database_of_1eb9e4eb_is_upgraded_under_its_node() {
-    upgrade(Release::third(), Kind::Postgres).await;
+async fn a_postgres_database_of_e088785c_is_upgraded_under_its_node() {
+    upgrade(Release::previous(), Kind::Postgres).await;
 }
 
 /// A database and the directory of its nodes.

@@ -59,19 +59,9 @@ enum Backups {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs earlier"]
-async fn presence_shows_no_private_match_if_the_player_or_the_watcher_is_on_this_version() {
-    watch_private_matches(&Released::earlier()).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
 async fn presence_shows_no_private_match_between_this_version_and_the_released_one() {
-    watch_private_matches(&Released::find()).await;
-}
-
-async fn watch_private_matches(released: &Released) {
-    let cluster = both(released, TestCluster::builder(2), &["ledger"]).await;
+    let cluster = both(&Released::find(), TestCluster::builder(2), &["ledger"]).await;
     // Returns the match that the watcher is shown after the player has joined one on this node.
     let shown = async |player: &Client, watcher: &Client, private: bool, owner: usize| {
         let made = player
@@ -172,7 +162,7 @@ async fn move_between_versions(module: &str, backups: Backups) {
             let playing = async {
                 for n in round * INPUTS + 1..=(round + 1) * INPUTS {
                     for player in &players {
-                        player.send(&game_match, n, json!({"add": 1})).await;
+                        player.send(&game_match, n, json!({"type": "add", "add": 1})).await;
                     }
                     tokio::task::yield_now().await;
                 }
@@ -201,7 +191,7 @@ async fn move_between_versions(module: &str, backups: Backups) {
                         assert!(push["seq"].as_u64() > Some(seq), "{push}");
                         seq = push["seq"].as_u64().expect("a number");
                     }
-                    "match.data" | "match.ack" | "match.players" => {}
+                    "match.data" | "match.ack" | "match.players" | "state" => {}
                     other => panic!("{other} has no place here: {push}"),
                 }
             }
@@ -218,7 +208,8 @@ async fn move_between_versions(module: &str, backups: Backups) {
                 (&joined["seat"], &joined["n"]),
                 (&seats[index], &json!(rounds * INPUTS))
             );
-            back.send(&game_match, rounds * INPUTS + 1, json!({"add": 0})).await;
+            back.send(&game_match, rounds * INPUTS + 1, json!({"type": "add", "add": 0}))
+                .await;
             back.push_where("the next step", |push| push["data"]["sum"] == 2 * rounds * INPUTS)
                 .await;
         }

@@ -150,7 +150,12 @@ async fn every_command_and_option_of_the_released_version_is_understood() {
         "the help of the released version was not understood: {lines:?}"
     );
     // Other names of options, which `--help` does not show.
-    for line in ["load echo --floor", "operator add --classes view"] {
+    for line in [
+        "load echo --floor",
+        "operator add --classes view",
+        "deploy --page-dir page",
+        "sdk --lang gd",
+    ] {
         lines.push((line.split(' ').map(Into::into).collect(), Vec::new()));
     }
     let refusals = stream::iter(&lines).map(|(command, words)| {
@@ -171,7 +176,7 @@ async fn every_command_and_option_of_the_released_version_is_understood() {
 
 /// What operators' scripts ask, in order. `FILE` is a component, `OUT` a file to be written, `DIR` a new data directory, `PLAYER`
 /// who sits in the match `hall`.
-const ORDERS: [&str; 39] = [
+const ORDERS: [&str; 42] = [
     "module check FILE",
     "module publish FILE",
     "module list",
@@ -206,6 +211,9 @@ const ORDERS: [&str; 39] = [
     "player mute PLAYER --reason loud",
     "player counters PLAYER",
     "operator list",
+    "deploy FILE --no-page",
+    "deploy --list",
+    "deploy --rollback",
     "join nowhere",
     "module remove echo@0000",
     "module remove echo@0000 --force",

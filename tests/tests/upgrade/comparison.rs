@@ -28,6 +28,8 @@ const OF_TWO: &[&str] = &[
     "started_at",
     "ended_at",
     "published_at",
+    "replaced_at",
+    "first_us",
     "saved_at",
     "updated_at",
     "failed_at",

@@ -8,18 +8,16 @@ use rookery_tests::harness::rookery_binary;
 use serde_json::Value;
 
 use super::comparison::Comparison;
-use super::released::{Released, printed, run};
+use super::released::{Released, beside, printed, run};
 
 /// Every key of the released version with a value that is not its default. Some exclude each other, so there are two files.
-const FILES: [(&str, &str); 2] = [
-    ("one.toml", include_str!("configuration/one.toml")),
-    ("another.toml", include_str!("configuration/another.toml")),
-];
+const FILES: [&str; 2] = ["one.toml", "another.toml"];
 
 /// The files that the two name, in this directory.
 fn write_files(dir: &Path) {
     let write = |name: &str, text: &str| std::fs::write(dir.join(name), text).expect("there is room");
-    for (name, text) in FILES {
+    for name in FILES {
+        let text = beside(&format!("configuration/{name}"));
         write(name, &text.replace("/etc/rookery", dir.to_str().expect("a plain path")));
     }
     write("secret", "a secret that was written into a file long ago\n");
@@ -99,7 +97,7 @@ async fn every_key_of_the_released_version_is_taken_and_has_its_effect() {
     let then = released.program();
     let defaults = effective(&then, None, &[]).await;
     let mut written = BTreeMap::new();
-    for (name, _) in FILES {
+    for name in FILES {
         let path = dir.path().join(name);
         let file = path.to_str().expect("a plain path");
         let text = std::fs::read_to_string(file).expect("it was written");
@@ -158,9 +156,6 @@ fn variable(key: &str, value: &Value) -> Option<(String, String)> {
 
 fn assert_same(what: &str, then: &BTreeMap<String, Value>, now: &BTreeMap<String, Value>) {
     let mut comparison = Comparison::of_the_same(&[]);
-    // Unset, it still means `failed` for every module that the released version accepts.
-    let mut now = now.clone();
-    now.entry("matches.record".into()).or_insert("failed".into());
     for (key, then) in then {
         comparison.compare(&format!("{what}: {key}"), then, now.get(key).unwrap_or(&Value::Null));
     }

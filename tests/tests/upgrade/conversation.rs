@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use ring::digest::{SHA256, digest};
 use rookery_tests::harness::{Client, Encoding, NodeProcess, PATIENCE, Trouble};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use super::kept::hex;
 use super::released::Released;
 
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(50);
@@ -30,14 +32,17 @@ pub(super) struct Line {
     pub(super) what: &'static str,
     pub(super) rest: &'static str,
     until: Option<&'static str>,
+    /// The names of the answer's fields whose values are of the moment, with spaces between them.
+    momentary: &'static str,
 }
 
 pub(super) fn lines(script: &'static str) -> impl Iterator<Item = Line> {
     let lines = script.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
     lines.map(|text| {
-        let (said, until) = match text.split_once(" ~ ") {
+        let (said, momentary) = text.split_once(" ! ").unwrap_or((text, ""));
+        let (said, until) = match said.split_once(" ~ ") {
             Some((said, until)) => (said, Some(until)),
-            None => (text, None),
+            None => (said, None),
         };
         let mut words = said.splitn(3, ' ');
         let mut word = || words.next().unwrap_or_default();
@@ -47,6 +52,7 @@ pub(super) fn lines(script: &'static str) -> impl Iterator<Item = Line> {
             what: word(),
             rest: word(),
             until,
+            momentary,
         }
     })
 }
@@ -80,7 +86,10 @@ impl Conversation {
         };
         let mut all = Vec::new();
         for line in lines(script) {
-            let heard = speakers.say_until(&line).await;
+            let mut heard = speakers.say_until(&line).await;
+            line.momentary
+                .split_whitespace()
+                .for_each(|name| blank(&mut heard, name));
             all.push(Said {
                 line: line.text.into(),
                 heard,
@@ -177,15 +186,15 @@ impl Speakers<'_> {
         }
     }
 
-    async fn call(&self, line: &Line, rest: &str) -> Value {
+    async fn call(&mut self, line: &Line, rest: &str) -> Value {
         let (path, body) = rest.split_once(' ').unwrap_or((rest, ""));
-        let body = match body.strip_prefix('@') {
-            Some(component) => self.released.expect("a version to take it from").component(component),
-            None => body.into(),
+        let body = match body.strip_prefix('+') {
+            Some(content) => self.chunk(&self.content(content)),
+            None => self.content(body),
         };
-        let (address, token) = match line.who {
-            "ops" => (self.node.ops_address(), "token"),
-            _ => (self.node.client_address(), "access_token"),
+        let (address, token) = match line.who.starts_with("ops") {
+            true => (self.node.ops_address(), "token"),
+            false => (self.node.client_address(), "access_token"),
         };
         let (method, token) = match line.what.strip_suffix("+TOKEN") {
             Some(method) => (method, Some(self.fill_in(&format!("${}.{token}", line.who)))),
@@ -200,6 +209,21 @@ impl Speakers<'_> {
             }
             other => json!({"http": status, "body": other}),
         }
+    }
+
+    fn content(&self, text: &str) -> Vec<u8> {
+        match text.strip_prefix('@') {
+            Some(component) => self.released.expect("a version to take it from").component(component),
+            None => text.into(),
+        }
+    }
+
+    /// Frames a chunk of a release, and notes its digest and length for the manifest.
+    fn chunk(&mut self, content: &[u8]) -> Vec<u8> {
+        let digest = digest(&SHA256, content);
+        self.told.insert("chunk.digest".into(), hex(digest.as_ref()).into());
+        self.told.insert("chunk.bytes".into(), content.len().into());
+        [digest.as_ref(), &(content.len() as u32).to_be_bytes(), content].concat()
     }
 
     /// Puts what was told in place of `$who.key`.
@@ -220,6 +244,21 @@ impl Speakers<'_> {
             filled.push_str(rest);
         }
         filled
+    }
+}
+
+/// Empties the fields of this name at any depth, and keeps their types.
+fn blank(heard: &mut Value, name: &str) {
+    match heard.get_mut(name) {
+        Some(Value::String(text)) => text.clear(),
+        Some(Value::Number(number)) => *number = 0.into(),
+        Some(Value::Array(items)) => items.clear(),
+        _ => {}
+    }
+    match heard {
+        Value::Object(fields) => fields.values_mut().for_each(|field| blank(field, name)),
+        Value::Array(items) => items.iter_mut().for_each(|item| blank(item, name)),
+        _ => {}
     }
 }
 

@@ -11,11 +11,11 @@ use serde_json::Value;
 use super::comparison::Comparison;
 use super::conversation::{Conversation, Said};
 use super::kept::{Kept, now_ms, renewed};
-use super::released::{Released, share_compiled};
+use super::released::{self, Released, share_compiled};
 
-const FILLED: &str = include_str!("filled.txt");
-const SEEN: &str = include_str!("seen.txt");
-const PLAYED_ON: &str = include_str!("played_on.txt");
+const FILLED: &str = "filled.txt";
+const SEEN: &str = "seen.txt";
+const PLAYED_ON: &str = "played_on.txt";
 
 /// How the node is configured that fills a database. It has its own secret: that of kept tokens must not change with the harness.
 const SETTINGS: [(&str, &str); 11] = [
@@ -145,12 +145,21 @@ async fn check(builder: Builder, folder: &str) {
         .fold(builder, |builder, (key, value)| builder.set(key, value));
     let mut cluster = builder.program_on(0, &released.program()).start().await;
     let mut conversation = Conversation::with(&released);
-    assert_nothing_is_refused(&conversation.play(FILLED, cluster.node(0), Encoding::Json).await);
-    let left = conversation.play(SEEN, cluster.node(0), Encoding::Json).await;
+    assert_nothing_is_refused(
+        &conversation
+            .play(released::beside(FILLED), cluster.node(0), Encoding::Json)
+            .await,
+    );
+    let left = conversation
+        .play(released::beside(SEEN), cluster.node(0), Encoding::Json)
+        .await;
     stop(&mut cluster).await;
     keep(&cluster, conversation.told.clone(), left.clone(), folder).await;
-    let mut play =
-        async |script, cluster: &TestCluster| conversation.play(script, cluster.node(0), Encoding::Json).await;
+    let mut play = async |script, cluster: &TestCluster| {
+        conversation
+            .play(released::beside(script), cluster.node(0), Encoding::Json)
+            .await
+    };
 
     cluster.node_mut(0).next_life().program(rookery_binary());
     cluster.restart(0).await;
@@ -173,7 +182,8 @@ async fn check(builder: Builder, folder: &str) {
 /// Writes the database of a stopped cluster into this folder, with the scripts that fit it.
 async fn keep(cluster: &TestCluster, mut told: BTreeMap<String, Value>, seen: Vec<Said>, folder: &str) {
     let kept = Kept::to_write();
-    told.retain(|key, _| key == "ops.token" || [SEEN, PLAYED_ON].concat().contains(&format!("${key}")));
+    let later = [SEEN, PLAYED_ON].map(released::beside).concat();
+    told.retain(|key, _| key.ends_with(".token") || later.contains(&format!("${key}")));
     let beside = Beside {
         kept_at_ms: now_ms(),
         node: cluster.node(0).name().into(),
@@ -184,8 +194,8 @@ async fn keep(cluster: &TestCluster, mut told: BTreeMap<String, Value>, seen: Ve
     kept.write_json(&format!("{folder}/beside.json"), &beside);
     kept.write_database(&format!("{folder}/database.sql"), cluster.store_url())
         .await;
-    for (name, script) in [("filled.txt", FILLED), ("seen.txt", SEEN), ("played_on.txt", PLAYED_ON)] {
-        kept.write(name, script);
+    for name in [FILLED, SEEN, PLAYED_ON] {
+        kept.write(name, released::beside(name));
     }
 }
 
@@ -215,8 +225,8 @@ async fn check_kept(empty: Builder, kept: &Kept, folder: &str) {
         }
     }
     let mut play = async |script| conversation.play(kept.text(script).leak(), &node, Encoding::Json).await;
-    assert_all_is_there(&kept.path(folder), &beside.seen, &play("seen.txt").await);
-    assert_nothing_is_refused(&play("played_on.txt").await);
+    assert_all_is_there(&kept.path(folder), &beside.seen, &play(SEEN).await);
+    assert_nothing_is_refused(&play(PLAYED_ON).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 
 use super::comparison::Comparison;
 use super::conversation::{Conversation, lines};
-use super::released::{Released, share_compiled};
+use super::released::{Released, beside, share_compiled};
 
-const SCRIPT: &str = include_str!("conversation.txt");
+const SCRIPT: &str = "conversation.txt";
 
 /// The routes of the clients' listener that the table in protocol.md leaves to other pages.
 const FURTHER_ROUTES: [(&str, &str); 4] = [
@@ -67,7 +67,9 @@ async fn what_clients_and_operators_of_the_released_version_say_is_answered_as_i
         let said = async |is_released: bool| {
             let dir = dirs[usize::from(is_released)].path();
             let node = node("rook", &released, is_released, dir).await;
-            Conversation::with(&released).play(SCRIPT, &node, encoding).await
+            Conversation::with(&released)
+                .play(beside(SCRIPT), &node, encoding)
+                .await
         };
         let (then, now) = tokio::join!(said(true), said(false));
         let mut comparison = Comparison::of_two();
@@ -186,8 +188,9 @@ async fn the_conversation_has_every_request_and_route_of_the_released_version() 
     let requests = golden
         .lines()
         .map(|line| frame(line)["type"].as_text().expect("a type").to_owned());
+    let script = beside(SCRIPT);
     let mut missing: Vec<String> = requests
-        .filter(|kind| !lines(SCRIPT).any(|line| line.what == kind))
+        .filter(|kind| !lines(script).any(|line| line.what == kind))
         .collect();
 
     // Clients' routes are the rows of a table that begin with a path, and all are posts.
@@ -201,7 +204,7 @@ async fn the_conversation_has_every_request_and_route_of_the_released_version() 
     routes.extend(FURTHER_ROUTES.map(|(method, path)| (method.into(), path.into())));
     routes.extend(routes_of_operators(&released, true).await);
     for (method, path) in routes {
-        let is_called = lines(SCRIPT).any(|line| line.what.starts_with(&method) && is_of_route(line.rest, &path));
+        let is_called = lines(script).any(|line| line.what.starts_with(&method) && is_of_route(line.rest, &path));
         // metrics.rs compares the metrics. The document describes the other routes, in words that may change.
         if !is_called && !["/metrics", "/v1/openapi.json"].contains(&path.as_str()) {
             missing.push(format!("{method} {path}"));

@@ -1,5 +1,4 @@
 //! The gate `join`, `accepts`, replaced rows and the draws after a failed call work between the released version and this one.
-//! admission.rs, senders.rs and rows.rs have the same beside a node of 0.2.0, which lacks them.
 
 use rookery_tests::harness::placed::{create_on, move_to, output, pair, seated};
 use rookery_tests::harness::{Encoding, TestCluster};

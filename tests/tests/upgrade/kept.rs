@@ -18,7 +18,7 @@ use tempfile::TempDir;
 const ALL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/kept");
 
 /// The formats of all releases.
-const FORMATS: [u32; 4] = [1, 2, 6, 8];
+const FORMATS: [u32; 5] = [1, 2, 6, 8, 14];
 
 /// The directory in which the files of the released version stay after the tests, to become the next kept format.
 const VARIABLE: &str = "ROOKERY_KEEP";
@@ -163,7 +163,7 @@ fn age_ms(kept_at_ms: u64) -> i64 {
     now_ms() as i64 - kept_at_ms as i64
 }
 
-fn hex(bytes: &[u8]) -> String {
+pub(super) fn hex(bytes: &[u8]) -> String {
     let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
     digits
         .map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)]))

@@ -15,24 +15,12 @@ fn node() -> Command {
 #[test]
 #[ignore = "needs released, PostgreSQL, node"]
 fn a_short_launch_day_keeps_the_books() {
-    play(&Released::find(), concat!(env!("CARGO_TARGET_TMPDIR"), "/launch"));
-}
-
-#[test]
-#[ignore = "needs earlier, PostgreSQL, node"]
-fn a_short_launch_day_that_migrates_under_earlier_nodes_keeps_the_books() {
-    play(
-        &Released::earlier(),
-        concat!(env!("CARGO_TARGET_TMPDIR"), "/launch-earlier"),
-    );
-}
-
-fn play(before: &Released, logs: &str) {
+    let logs = concat!(env!("CARGO_TARGET_TMPDIR"), "/launch");
     // The nodes append to their logs.
     let _ = std::fs::remove_dir_all(logs);
     let mut command = node();
     command.args(["launch.mjs", "--short", "--seed", "1", "--logs", logs]);
-    command.arg("--released").arg(before.program());
+    command.arg("--released").arg(Released::find().program());
     command.arg("--binary").arg(rookery_binary());
     assert!(command.status().expect("Node.js is installed").success());
 }

@@ -1,5 +1,4 @@
-//! Version 0.3.0 takes no patches of synced state, and makes no records of inputs. A script of this version runs on it all the same, and
-//! moves to it and back.
+//! A script of this version that puts patches of synced state and takes inputs as records moves to the released version and back.
 
 use rookery_tests::harness::placed::{create_on, move_to, output, pair, seated};
 use rookery_tests::harness::{TestCluster, publish_script, rookery_binary};
@@ -23,13 +22,13 @@ export default class {
   }
 }"#;
 
-/// The node of this version, and that of 0.3.0.
+/// The node of this version, and that of the released one.
 const NOW: usize = 0;
 const THEN: usize = 1;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
-async fn a_match_that_would_put_patches_moves_between_both_versions() {
+async fn a_match_that_puts_patches_moves_between_both_versions() {
     let (released, dir) = (Released::find(), tempfile::tempdir().expect("a directory"));
     let cluster = TestCluster::builder(2).program_on(THEN, &released.program());
     let cluster = cluster.start().await;

@@ -21,7 +21,7 @@ fn played() -> [(&'static str, Value); 7] {
             json!({"take": 1, "say": ["room:hall", "hello"], "keep": "coin", "value": 7}),
         ),
         ("village", json!("say good morning")),
-        ("tally", json!({"add": 3})),
+        ("tally", json!({"type": "add", "add": 3})),
     ]
 }
 

@@ -8,11 +8,8 @@ use rookery_tests::harness::NodeSpec;
 /// The directory that `scripts/tools/released` made: `rookery`, and `source` with the repository as it was released.
 const VARIABLE: &str = "ROOKERY_RELEASED";
 
-/// Names the directory of 0.2.0, made by `scripts/tools/released --earlier`.
+/// Names the directory of 0.3.0, made by `scripts/tools/released --earlier`.
 const EARLIER: &str = "ROOKERY_EARLIER";
-
-/// The script behind the component `tally`.
-const TALLY: &str = include_str!("tally.ts");
 
 #[derive(Debug, Clone)]
 pub(super) struct Released {
@@ -26,9 +23,9 @@ impl Released {
         Self { dir: dir.into() }
     }
 
-    /// 0.2.0, for the tests of what its nodes lack. Mark the test as ignored, with the reason "needs earlier".
+    /// 0.3.0, whose nodes are locked out. Mark the test as ignored, with the reason "needs earlier".
     pub(super) fn earlier() -> Self {
-        let dir = std::env::var_os(EARLIER).expect("`scripts/test all` builds 0.2.0");
+        let dir = std::env::var_os(EARLIER).expect("`scripts/test all` builds 0.3.0");
         Self { dir: dir.into() }
     }
 
@@ -36,7 +33,7 @@ impl Released {
         self.dir.join("rookery")
     }
 
-    /// A file of the repository as it was released. Paths are those of 1eb9e4eb: check them when another commit is released.
+    /// A file of the repository as it was released. Paths are those of e088785c: check them when another commit is released.
     pub(super) fn source(&self, path: &str) -> String {
         let path = self.dir.join("source").join(path);
         std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
@@ -45,7 +42,7 @@ impl Released {
     /// A component as it was published then: an example's, a guest's of the tests, or `tally`, which that version builds.
     pub(super) fn component(&self, name: &str) -> Vec<u8> {
         if name == "tally" {
-            return self.build(TALLY);
+            return self.build(beside("tally.ts"));
         }
         let folders = ["examples", "tests/guests"].map(|folder| self.dir.join("source").join(folder));
         let files = folders.map(|folder| folder.join(name).join(format!("{name}.wasm")));
@@ -65,6 +62,13 @@ impl Released {
         assert!(output.status.success(), "{output:?}");
         std::fs::read(dir.path().join("match.wasm")).expect("it was built")
     }
+}
+
+/// A file of this folder. It is read at run time, so that an edit needs no build.
+pub(super) fn beside(name: &str) -> &'static str {
+    let path = format!("{}/tests/upgrade/{name}", env!("CARGO_MANIFEST_DIR"));
+    let text = std::fs::read_to_string(&path);
+    text.unwrap_or_else(|error| panic!("{path}: {error}")).leak()
 }
 
 /// Lets a node below `dir` use the compiled code that the nodes of a `TestCluster` share.

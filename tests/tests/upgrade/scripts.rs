@@ -35,7 +35,7 @@ async fn the_released_version_plays_a_script_and_this_one_replays_that() {
     printed(rookery_binary(), &["match", "replay", &file, "--diff"]).await;
 }
 
-/// Each of these results has other digits in the engine of e33e6ba than in Node.js.
+/// The last digits of these results have differed between engines.
 const COMPUTES: &str = "export default class {
   static manifest = { name: 'computes' };
   results = [];
@@ -48,8 +48,6 @@ const COMPUTES: &str = "export default class {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs earlier"]
 async fn a_module_and_its_recording_keep_the_math_of_their_engine() {
-    const THEN: &str = "-0.9055783620066239 0.960170286650366 178482300.96318725 1.0986122886681098 2.1586538444215795 \
-        1.8027756377319946 5.6843418860808015e-14";
     let earlier = Released::earlier();
     let (program, component) = (earlier.program(), earlier.build(COMPUTES));
     let play = async |cluster: &TestCluster| {
@@ -58,24 +56,25 @@ async fn a_module_and_its_recording_keep_the_math_of_their_engine() {
         let target = player.create("computes").await;
         player.join(&target).await.unwrap();
         player.send_unnumbered(&target, json!(1)).await;
-        assert_eq!(player.push_of("match.data").await["data"], THEN);
-        (player, target)
+        let results = player.push_of("match.data").await["data"].take();
+        (player, target, results.as_str().expect("a text").to_owned())
     };
-    play(&TestCluster::builder(1).start().await).await;
+    let (_, _, results) = play(&TestCluster::builder(1).start().await).await;
 
     let cluster = TestCluster::builder(1).program_on(0, &program).start().await;
-    let (player, target) = play(&cluster).await;
+    let (player, target, results_then) = play(&cluster).await;
+    assert_eq!(results, results_then);
     let ops = format!("http://{}", cluster.node(0).ops_address());
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("computes.recording").display().to_string();
     let then = until("an input lies after the recording's base", async || {
         player.send_unnumbered(&target, json!(1)).await;
         printed(&program, &["match", "export", &target, "--out", &file, "--ops", &ops]).await;
-        Some(printed(&program, &["match", "replay", &file, "--effects"]).await).filter(|then| then.contains(THEN))
+        Some(printed(&program, &["match", "replay", &file, "--effects"]).await).filter(|then| then.contains(&results))
     })
     .await;
     let now = printed(rookery_binary(), &["match", "replay", &file, "--effects", "--diff"]).await;
-    assert!(now.contains(THEN), "{now}");
+    assert!(now.contains(&results), "{now}");
     assert_eq!(now.lines().last(), then.lines().last(), "the hash");
 }
 

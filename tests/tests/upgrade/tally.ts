@@ -1,10 +1,12 @@
-// A `stored` script that adds as the guest `ledger` does, and has a board, a job, a schedule and functions. The released version builds
-// it, so it uses only what that version has.
+// A `stored` script that adds as the guest `ledger` does. It has synced state, a schema of inputs, an audience and replays, a board, a job,
+// a schedule and functions. The released version builds it, so it uses only what that version has.
 
-import type { Context, Functions, Jobs, Leaderboards, Manifest, Match, Seat } from "rookery";
+import { defineSave, t } from "rookery";
+import type { Context, Functions, Gates, Jobs, Leaderboards, Manifest, Match, Seat } from "rookery";
 
 export const leaderboards = { best: { keep: "best" } } satisfies Leaderboards;
 export const schedules = { leap: { cron: "0 3 29 2 *", job: "pay" } };
+export const gates = { watch: () => true, replay: () => true } satisfies Gates;
 export const jobs = {
   pay(ctx) {
     ctx.commit.add(null, "paid", 1);
@@ -22,22 +24,55 @@ export const functions = {
   },
 } satisfies Functions;
 
-export default class Tally implements Match {
-  static manifest: Manifest = { name: "tally", maxPlayers: 10, durability: "stored" };
+// One row changes at a time, so the script puts patches.
+const State = t.struct({ rows: t.map(t.int(), t.struct({ sum: t.int() })) });
 
-  sum = 0;
+class Total {
+  #value: number;
+
+  constructor(value: number) {
+    this.#value = value;
+  }
+
+  add(amount: number): number {
+    return (this.#value += amount);
+  }
+
+  static {
+    defineSave(Total, { save: (total) => total.#value, load: (value) => new Total(value) });
+  }
+}
+
+export default class Tally implements Match {
+  static manifest: Manifest = { name: "tally", maxPlayers: 10, maxSpectators: 1, durability: "stored" };
+  static schema = State;
+  static inputs = t.tagged({ add: t.struct({ add: t.int() }), overdraw: t.struct({}) });
+
+  state = State.create({ rows: new Map(Array.from({ length: 100 }, (_, key) => [key, { sum: 0 }])) });
+  total = new Total(0);
   // Not JSON, so that the engine's own way of saving fields is needed.
   shares = new Map<Seat, number>();
 
-  message(ctx: Context, from: Seat, input: unknown): void {
-    if (input === "overdraw") {
+  join(_ctx: Context, { role }: { role: string }): void {
+    if (role === "spectator") console.log("a spectator has come");
+  }
+
+  signal(ctx: Context, { topic, data }: { topic: string; data: unknown }): void {
+    if (topic === "audience") ctx.send("everyone", data);
+  }
+
+  message(ctx: Context, from: Seat, input: { type: "add"; add: number } | { type: "overdraw" }): void {
+    if (input.type === "overdraw") {
       ctx.commit("debt").add(null, "gold", -1);
-      ctx.finish(this.sum);
+      ctx.mark("overdrawn");
+      ctx.keepRecording(20);
+      ctx.finish(this.total.add(0));
       return;
     }
-    const add = (input as { add?: number } | null)?.add ?? 0;
-    this.sum += add;
-    this.shares.set(from, (this.shares.get(from) ?? 0) + add);
-    ctx.send("everyone", { sum: this.sum, share: this.shares.get(from) });
+    const sum = this.total.add(input.add);
+    if (input.add >= 100) ctx.mark(`reached ${sum}`);
+    this.state.rows.get(from)!.sum = sum;
+    this.shares.set(from, (this.shares.get(from) ?? 0) + input.add);
+    ctx.send("everyone", { sum, share: this.shares.get(from) });
   }
 }

@@ -1,15 +1,13 @@
-//! An audience's number, traffic and limits, and what becomes of it beside a node of 0.3.0.
+//! An audience's number, traffic and limits.
 
-use std::path::PathBuf;
 use std::time::Instant;
 
 use futures_util::future::join_all;
 use rookery_protocol::client::Tree;
-use rookery_tests::harness::placed::{metric_becomes, move_to, pair};
+use rookery_tests::harness::placed::metric_becomes;
 use rookery_tests::harness::{Account, Encoding, Frame, Socket, TestCluster, eventually};
 use serde_json::json;
 
-use super::access::all_of;
 use super::film::{Film, number};
 use super::parlour::{Edition, Person, Room, any_seat, builder, publish};
 
@@ -195,45 +193,4 @@ async fn a_session_watches_only_so_many(cluster: &TestCluster) {
     let hasty = cluster.node(1).guest(Encoding::Json).await;
     let joins = links.iter().map(|link| hasty.ask("watch.join", json!({"match": link})));
     assert_eq!(join_all(joins).await.iter().flatten().count(), 2);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs released"]
-async fn an_audience_waits_while_its_match_is_on_a_released_node() {
-    let released =
-        PathBuf::from(std::env::var_os("ROOKERY_RELEASED").expect("scripts/test builds the released version"));
-    let cluster = builder(2).program_on(1, &released.join("rookery")).start().await;
-    publish(&cluster, Edition::First).await;
-    let room = Room::open(&cluster, 0, json!({})).await;
-    eventually("the released node has the copy", async || {
-        pair(&cluster, 0, &room.id).await == (0, 1)
-    })
-    .await;
-    let mut ana = Person::seated(&cluster, 1, &room, "player").await;
-    let mut eve = Person::watching(&cluster, 0, &room, 1).await;
-    eve.sees_round(ana.play(&room, "mark").await).await;
-    eve.open_until(&room, ana.film.end() + 2_000).await;
-    assert_eq!(ana.count_watchers(&room).await, 0);
-
-    move_to(&cluster, &room.id, 1).await;
-    ana.play(&room, "mark").await;
-    eve.sees_push("match.waiting").await;
-    let mut late = Person::new(&cluster, 0).await;
-    late.is_refused("watch.join", &room.link, json!({}), "unavailable")
-        .await;
-    late.was_never_told_of(&room);
-    // That node cannot say who plays, and a new player must not get another seat's view for that.
-    late.must("match.join", &room.id, json!({})).await;
-    late.ask("replay.open", &room.link, any_seat(0)).await;
-    assert_eq!(late.ask("replay.read", &room.link, all_of(1)).await["type"], "error");
-
-    move_to(&cluster, &room.id, 0).await;
-    let round = ana.play(&room, "deal").await;
-    eve.sees_round(round).await;
-    ana.play(&room, "finish").await;
-    let end = number(&eve.open_until(&room, ana.film.end()).await["end"]);
-    assert!(eve.replay(&room, 1, &[0, end]).await.time_of(round).is_some());
-    assert_eq!(eve.open_ended(&room).await["partial"], true);
-    assert_eq!(ana.film.count("match.reset"), 0);
-    eve.was_never_told_of(&room);
 }

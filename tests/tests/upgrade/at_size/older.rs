@@ -20,8 +20,9 @@ const START_SQLITE: &str = "begin immediate; select schema_version, min_build fr
 const START_POSTGRES: &str = "begin; select pg_advisory_xact_lock(hashtextextended('rookery migrations', 0));
                               select schema_version, min_build from meta for update; commit";
 
+/// The prober states the previous release, since no migration begins beside an older one.
 const REGISTER: &str = "insert into nodes (name, generation, client, peer, version, registered_at, renewed_at)
-                        select 'older', now_ms, '', '', '0.1.0', now_ms, now_ms from clock where true
+                        select 'older', now_ms, '', '', '0.4.0', now_ms, now_ms from clock where true
                         on conflict (name) do update set renewed_at = excluded.renewed_at";
 
 const RENEW: &str = "update nodes set renewed_at = (select now_ms from clock) where name = 'older'";
