@@ -20,6 +20,7 @@ mod cluster {
     mod ending;
     mod failover;
     mod far;
+    mod fencing;
     mod godot;
     mod hostile;
     mod insight;

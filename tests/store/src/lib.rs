@@ -142,6 +142,7 @@ mod names;
 mod opening;
 mod operators;
 mod owned;
+mod ownership;
 mod pairs;
 mod personal;
 mod players;
