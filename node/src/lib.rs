@@ -183,7 +183,7 @@ pub mod hosting {
         pub mod lanes { pub use rookery_executor::lanes::Lanes; }
         pub mod lease { pub use rookery_ownership::lease::{Effect, Input, LEASE_MS, Lease, MARGIN_MS, PAIR_LEASE_MS, RENEW_EVERY_MS}; }
         pub mod log_limit { pub use rookery_executor::log_limit::{LINES_PER_SECOND, LogLimiter, one_line}; }
-        pub mod player_search { pub use rookery_cluster::player_search::{Answer, PlayerLocation, PlayerSearch, Step}; }
+        pub mod player_search { pub use rookery_executor::player_search::{Answer, PlayerLocation, PlayerSearch, Step}; }
         pub mod primary { pub use rookery_executor::primary::{BackupChoice, OwnerInput, Pass, Primary, PrimaryIo}; }
         pub mod rollback { pub use rookery_executor::rollback::{Rollback, RollbackPlan}; }
         pub mod room { pub use rookery_executor::room::{Absence, BackupRule, CapturedRoom, Counts, HandedRoom, MatchEnd, RebuildError,
@@ -237,7 +237,7 @@ pub mod players {
         pub mod hub { pub use rookery_session::hub::{Hub, HubParts}; }
         pub mod link { pub use rookery_session::link::{ClientInput, HOLD_MS, JoinOptions, MatchLink, Route, SeatRequest, Uplink}; }
         pub mod listener { pub use rookery_session::listener::{Listener, Moved}; }
-        pub mod player_search { pub use rookery_cluster::player_search::{Answer, PlayerLocation, PlayerSearch, Step}; }
+        pub mod player_search { pub use rookery_executor::player_search::{Answer, PlayerLocation, PlayerSearch, Step}; }
         pub mod registry { pub use rookery_session::registry::Sessions; }
         pub mod services { pub use rookery_session::services::SessionServices; }
     }

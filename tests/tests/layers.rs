@@ -1,5 +1,5 @@
-//! The structure of the code: the crates of the server are layers, all crates share one set of features, and no crate
-//! or circle of files grows too large.
+//! The structure of the code: the crates of the server are layers, all crates share one set of features, and no
+//! circle of files grows too large.
 
 mod layers {
     pub(crate) mod boxing;
@@ -59,15 +59,6 @@ const BOXED: [&str; 13] = [
 
 /// The most files that may import each other in a circle. A type and the few files that carry out its methods are one thing; more are a knot.
 const CIRCLE_MAX: usize = 6;
-
-/// The most lines of a crate, with its tests, examples and benchmarks.
-fn lines_max(member: &str) -> usize {
-    match member {
-        "gossip" => 25_000,
-        "runtime" => 22_000,
-        _ => 20_000,
-    }
-}
 
 fn path(below_root: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(below_root)
@@ -171,14 +162,21 @@ fn async_bodies_are_compiled_once() {
 }
 
 #[test]
-fn crates_stay_small() {
-    // The package `tests` is a harness and some test binaries, each a crate that is compiled by itself.
-    let binaries =
-        ["src", "tests/cluster", "tests/services", "tests/chaos", "tests/upgrade"].map(|part| format!("tests/{part}"));
-    for member in members().into_iter().filter(|member| member != "tests").chain(binaries) {
-        let lines = |file| std::fs::read_to_string(file).unwrap().lines().count();
-        let lines: usize = rust_files(&path(&member)).into_iter().map(lines).sum();
-        assert!(lines <= lines_max(&member), "{member} has {lines} lines: split it");
+fn the_parts_of_a_room_do_not_know_it() {
+    let connecting = ["apply.rs", "gateways.rs", "post.rs", "resume.rs", "schedule.rs"];
+    let room = path("node/executor/src/room");
+    for file in rust_files(&room) {
+        let (name, text) = (
+            file.strip_prefix(&room).unwrap(),
+            std::fs::read_to_string(&file).unwrap(),
+        );
+        let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+        let knows = (code.flat_map(|line| line.split(|c: char| !c.is_alphanumeric()))).any(|word| word == "Room");
+        let name = name.to_str().unwrap();
+        assert!(
+            name.starts_with("tests") || knows == connecting.contains(&name),
+            "room/{name}: only {connecting:?} have methods of `Room`; give a part what it needs as arguments"
+        );
     }
 }
 

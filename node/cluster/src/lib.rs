@@ -14,7 +14,6 @@ pub mod lineage;
 pub mod member;
 pub mod peers;
 pub mod placement;
-pub mod player_search;
 mod readiness;
 pub mod relay;
 pub mod retry;

@@ -7,6 +7,7 @@ pub mod fence;
 pub mod lanes;
 pub mod last_views;
 pub mod log_limit;
+pub mod player_search;
 pub mod primary;
 pub mod rollback;
 pub mod room;

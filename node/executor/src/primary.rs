@@ -16,6 +16,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Duration;
 
+use rookery_cluster::facts::Release;
 use rookery_ownership::lease::Moment;
 use rookery_ownership::message::{Answer, Batch};
 use rookery_ownership::owner::{AHEAD_BYTES_MAX, AHEAD_EVENTS_MAX, Effect, Input, Keeps, Owner, WaitsFor};
@@ -85,7 +86,8 @@ pub trait PrimaryIo {
         self.find_backup(except)
     }
 
-    /// Like [`PrimaryIo::find_backup_for`], among the nodes that can continue a match with a password.
+    /// Never called. Implementations that were written for 0.4.0 may have it.
+    #[doc(hidden)]
     fn find_backup_for_locked(&self, module: Digest, bytes: u64, except: Option<&NodeLife>) -> BackupChoice {
         self.find_backup_for(module, bytes, except)
     }
@@ -95,19 +97,29 @@ pub trait PrimaryIo {
         false
     }
 
-    /// Whether this node is of 0.1.0, and cannot replay all records of this version.
+    /// Whether this node is of an older release. It serves only the default of [`PrimaryIo::release_of`].
     fn is_older(&self, _node: &NodeLife) -> bool {
         false
     }
 
-    /// Whether this node is of 0.2.0 or earlier, and would replay some records of this version differently.
-    fn is_before_0_3(&self, node: &NodeLife) -> bool {
-        self.is_older(node)
+    /// The release that this node runs.
+    fn release_of(&self, node: &NodeLife) -> Release {
+        match self.is_older(node) {
+            true => Release::PREVIOUS,
+            false => Release::CURRENT,
+        }
     }
 
-    /// Whether this node is of 0.3.0 or earlier, and would replay some records of this version differently.
-    fn is_before_0_4(&self, node: &NodeLife) -> bool {
-        self.is_before_0_3(node)
+    /// Never called. Implementations that were written for 0.4.0 may have it.
+    #[doc(hidden)]
+    fn is_before_0_3(&self, _node: &NodeLife) -> bool {
+        false
+    }
+
+    /// Never called. Implementations that were written for 0.4.0 may have it.
+    #[doc(hidden)]
+    fn is_before_0_4(&self, _node: &NodeLife) -> bool {
+        false
     }
 
     /// Whether the database answers and takes writes.
@@ -356,9 +368,6 @@ impl Primary {
         }
         let mut inputs = std::mem::take(&mut self.inputs);
         for input in inputs.drain(..) {
-            if matches!(&input, Input::Replace(node) if room.config().password.is_some() && io.is_before_0_4(node)) {
-                continue;
-            }
             if matches!(input, Input::Row(_)) && now_ms < self.begins_alone_by_ms {
                 self.first_backup_by_ms = None;
             }
@@ -370,13 +379,7 @@ impl Primary {
         self.wake(moment, room, io);
         room.set_epoch(self.owner.configuration().epoch);
         if room.has_older_copy() {
-            room.set_older_copy(self.owner.followers().any(|node| io.is_older(node)));
-        }
-        if room.has_copy_before_0_3() {
-            room.set_copy_before_0_3(self.owner.followers().any(|node| io.is_before_0_3(node)));
-        }
-        if room.has_copy_before_0_4() {
-            room.set_copy_before_0_4(self.owner.followers().any(|node| io.is_before_0_4(node)));
+            room.set_releases(self.owner.followers().map(|node| io.release_of(node)));
         }
         if let Some(swap) = self.swap.take_if(|_| !pass.is_writing && !pass.is_frozen) {
             io.ask_row(room.id(), Some(swap));
@@ -461,15 +464,7 @@ impl Primary {
                     io.send(&to, Replication { match_id, epoch, body });
                 }
                 Effect::SendImage { to, epoch, at } => {
-                    if io.is_older(&to) {
-                        room.set_older_copy(true);
-                    }
-                    if io.is_before_0_3(&to) {
-                        room.set_copy_before_0_3(true);
-                    }
-                    if io.is_before_0_4(&to) {
-                        room.set_copy_before_0_4(true);
-                    }
+                    room.set_releases([room.oldest_release(), io.release_of(&to)]);
                     if let Some(captured) = room.capture_room(moment.now_ms) {
                         // Nobody waits for a refresh. Any other snapshot is whole, so that it cannot fail to fit.
                         let last = self.last_snapshot.take().filter(|_| is_refresh);
@@ -486,7 +481,6 @@ impl Primary {
                         let keeps_copy = matches!(effect, Effect::Exchange { .. })
                             && room
                                 .capture_room(moment.now_ms)
-                                .map(|captured| captured.following(io.is_before_0_3(to), io.is_before_0_4(to)))
                                 .is_some_and(|captured| io.keep_copy(to, match_id, epoch + 1, captured));
                         let body = ReplicationBody::Yield {
                             last,
@@ -509,22 +503,14 @@ impl Primary {
                     let image = room.game().history().and_then(|history| history.image());
                     let image = image.filter(|_| bytes > rookery_runtime::wasm::Limits::default().memory_bytes);
                     let bytes = image.map_or(bytes, |image| image.resident_bytes());
-                    let start = room.game().part().start();
-                    found = Some(match start.is_locked {
-                        true => io.find_backup_for_locked(start.digest, bytes, except.as_ref()),
-                        false => io.find_backup_for(start.digest, bytes, except.as_ref()),
-                    });
+                    found = Some(io.find_backup_for(room.game().part().start().digest, bytes, except.as_ref()));
                 }
                 Effect::Stayed => self.moving = None,
                 Effect::Stop => self.is_stopped = true,
             }
         }
-        // The snapshot of a match that is over has its last events as records, `match.ending` among them.
-        let is_too_old = |node| {
-            !room.has_older_copy() && io.is_older(node)
-                || !room.has_copy_before_0_3() && io.is_before_0_3(node)
-                || !room.has_copy_before_0_4() && io.is_before_0_4(node)
-        };
+        // The snapshot of a match that is over has its last events as records, which were made for no older release.
+        let is_too_old = |node| io.release_of(node) < room.oldest_release();
         if matches!(&found, Some(BackupChoice::Node(node)) if room.match_end().is_some() && is_too_old(node)) {
             found = Some(BackupChoice::Nobody);
         }

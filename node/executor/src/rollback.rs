@@ -44,7 +44,6 @@ pub struct Rollback {
     pub(crate) saved: Result<Saved, String>,
     /// The host's part as of now, encoded.
     pub(crate) part: Bytes,
-    pub(crate) has_older_copy: bool,
 }
 
 /// How a match is rolled back.
@@ -152,9 +151,6 @@ impl Rollback {
             return Err("the versions seat different players".into());
         }
         let amendment = Some(part.amendment_to(copy.part())).filter(|amendment| *amendment != Amendment::default());
-        if amendment.is_some() && self.has_older_copy {
-            return Err("its timers or published values differ, and the backup is on a node of 0.1.0".into());
-        }
         let mut applied = Applied::default();
         copy.apply(part.now_ms(), Event::Save, &mut applied);
         let state = applied.saved.take();

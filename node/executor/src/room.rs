@@ -1,109 +1,96 @@
-//! A match and its subscribers: the connections of its seats, the order of numbered inputs, the streams to gateways,
-//! grace periods, and when an empty match ends.
+//! A match on its owner, with all that connects it to players, other matches, the store and its backup.
 //!
-//! Pure: no clock, socket, task or database. The match logic behind it is deterministic; the room decides who receives
-//! its output. Invariants: input `n` of a seat is applied only after `n - 1`, and once; only the connection that took a
-//! seat last may act for it; nothing is sent before the match's row says `running`; every wait has a wake-up.
+//! Pure: no clock, socket, task or database. The match logic is deterministic, and the seats are part of it. The room decides which events
+//! it gets, and who receives its outputs. Invariants: nothing is sent before the match's row says `running`; every wait has a wake-up.
 //!
-//! Here are the parts of a room and its requests. The files of `room/` have its other methods: `apply` (one event and
-//! its results), `schedule` (what is due when), `gateways` (messages of gateways), `inputs` and `pacing`,
-//! `blame` (who pays for a failed call), `mail` (messages of other matches),
-//! `saving` and `resume` (saved states and images), `copy` (what a backup gets, and makes a room of), `repeats` (which effects the store
-//! may forget), `signals` (an operator's, and the last call), `retries` (timers whose call failed), `watch` (the time after an upgrade),
-//! `admission` (who gets a new seat), `starting` (joins that wait for `start`), `coming_back` (players who were here before),
-//! `parking` (a stop of the node), `audience` (watchers without a seat).
+//! A room consists of parts, which are the fields of [`Room`]. Each has its own file, its private state and its rules, and none knows the
+//! room. A part reads the match and returns events. Only the room applies them, in the files that connect the parts:
+//!
+//! | file | what it connects |
+//! | --- | --- |
+//! | this one | questions about a room, and requests of operators and the matchmaker |
+//! | `apply` | one event and all its results, up to the end of the match |
+//! | `gateways` | the messages of gateways: joins, inputs, broken connections |
+//! | `post` | mail and transfers, in both directions |
+//! | `schedule` | what is due when: timers, ticks, deadlines, saves |
+//! | `resume` | continuing elsewhere, later or under another version |
 
 #![deny(clippy::disallowed_methods)]
 
 mod admission;
 mod apply;
 mod audience;
-mod backfill;
 mod blame;
-mod coming_back;
 mod config;
 mod copy;
+mod copying;
 mod effect;
-mod failed_inputs;
 mod gateways;
+mod grace;
 mod inputs;
-mod last_commits;
+mod lifecycle;
+mod log;
 mod mail;
-mod missed;
-mod pacing;
-mod parking;
-mod repeats;
+mod post;
+mod reservations;
 mod resume;
 mod retries;
-mod rows;
 mod saving;
 mod schedule;
-mod senders;
-mod signals;
-mod starting;
-mod taping;
+mod streams;
 mod tick_pace;
-mod visitors;
-mod watch;
+mod transfers;
+mod upgrade_watch;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_protocol::client::{LeaveReason, ListedMatch};
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::backfill::{Reservation, Vacancy};
+use rookery_protocol::peer::seats::Hold;
 use rookery_protocol::peer::{DownFrame, MatchHead, MatchView};
 use rookery_protocol::trouble::TroubleKind;
 use rookery_protocol::{MatchId, NodeLife, PlayerId};
-
-pub(crate) use self::apply::COST_FREE;
-use self::blame::Blame;
-pub use self::config::{BackupRule, Kin, Resumption, RoomConfig};
-pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
-pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedImage, SavedState};
-use self::failed_inputs::FailedInputs;
-pub use self::failed_inputs::{INPUT_DROPPED, INPUT_SLOWED};
-pub(crate) use self::last_commits::is_commit;
-pub use self::mail::Absence;
-use self::mail::Mailbox;
-use self::pacing::Pacing;
-pub use self::parking::{NOT_PARKED, PARKED_TOO_LONG};
-use self::repeats::Repeats;
-pub use self::saving::SaveHealth;
-use self::saving::SaveMode;
-pub use self::starting::refusal_in;
-use self::tick_pace::TickPace;
-use self::watch::Upgraded;
-use super::last_views::EndedMatch;
-use super::log_limit::LogLimiter;
-use super::stream::Stream;
-use rookery_ownership::save_schedule::SaveSchedule;
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::{EndReason, Entry, Event, Topic};
-use rookery_runtime::matches::incident::Incidents;
-use rookery_runtime::matches::machine::{Applied, IncludeRing, LogLevel, Match};
-use rookery_runtime::matches::part::StartRecord;
+use rookery_runtime::matches::machine::{Applied, IncludeRing, Match};
 use rookery_runtime::matches::recording::MatchCapture;
 use rookery_runtime::matches::scan::{self, SCAN_MAX};
 use rookery_runtime::wasm::profile::Samples;
 
-/// Answers and signals that are queued until a match is released: as many as a full outbox has, and as many changes of
-/// content.
-const BEFORE_RELEASE_MAX: usize = 512;
+pub use self::admission::refusal_in;
+use self::admission::{Admissions, failed_to_start, is_starting};
+pub(crate) use self::apply::COST_FREE;
+use self::audience::Audience;
+use self::blame::Blame;
+pub use self::config::{BackupRule, Kin, Resumption, RoomConfig};
+pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
+use self::copying::Copying;
+pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedImage, SavedState};
+use self::grace::Grace;
+use self::inputs::Inputs;
+pub use self::inputs::{INPUT_DROPPED, INPUT_SLOWED};
+use self::lifecycle::Lifecycle;
+pub(crate) use self::lifecycle::is_commit;
+pub use self::lifecycle::{NOT_PARKED, PARKED_TOO_LONG};
+use self::log::Log;
+pub use self::mail::Absence;
+use self::mail::Mailbox;
+use self::reservations::Reservations;
+use self::retries::Retries;
+pub use self::saving::SaveHealth;
+use self::saving::Saving;
+use self::streams::Streams;
+use self::tick_pace::TickPace;
+use self::transfers::Transfers;
+use self::upgrade_watch::UpgradeWatch;
+use super::last_views::EndedMatch;
 
 /// The reason with which a player is removed who gives up the ticket that the match was formed with. Most of them were
 /// never seated.
 pub const TICKET_LEFT: &str = "queue.left";
-
-#[derive(Debug, PartialEq, Eq)]
-enum Phase {
-    /// The row does not say `running` yet: nothing is sent or accepted.
-    Starting,
-    Running,
-    Over {
-        since_ms: u64,
-    },
-}
 
 /// What happened in a step, counted for metrics.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
@@ -138,77 +125,31 @@ pub struct Room {
     game: Match,
     config: RoomConfig,
     head: Arc<MatchHead>,
-    phase: Phase,
-    match_end: Option<MatchEnd>,
-    /// [`RoomEffect::Over`] was returned.
-    is_end_reported: bool,
-    /// Set while the players are not told of the end yet.
-    end_held_until_ms: Option<u64>,
-    /// Why the players cannot count on the commits that go with the end.
-    last_commits: Option<rookery_protocol::client::LastCommits>,
-    streams: Vec<Stream>,
-    audience: Option<Box<audience::state::Audience>>,
-    follow_ups: VecDeque<Event>,
-    /// Events that came from outside before the match was released.
-    before_release: Vec<Event>,
-    grace_ms: u64,
-    tick_ms: u64,
-    tick_pace: TickPace,
-    /// None unless the module paces its inputs.
-    pacing: Option<Box<Pacing>>,
-    /// Steps whose input came too late. They are counted with the next event.
-    missed_steps: u64,
-    /// Since when no player has been seated, present or away.
-    empty_since_ms: Option<u64>,
-    /// How long that may last; none for zones.
-    empty_after_ms: Option<u64>,
-    /// The gateway, stream and number of each join that waits for `start`.
-    waiting_joins: Vec<(NodeLife, u64, u64)>,
-    /// The last joins that have lost a seat to a newer connection, named likewise. Their streams may be closed.
-    overtaken_joins: Vec<(NodeLife, u64, u64)>,
-    /// What [`Room::take_holds`] saw last: the next seat, how many people sat here, and whether the match was over.
-    holds_mark: Option<(rookery_protocol::Seat, u32, bool)>,
-    saving: Option<SaveSchedule>,
-    /// None before the first save.
-    save_mode: Option<Box<SaveMode>>,
-    repeats: Repeats,
-    mail: Mailbox,
-    /// Set between loading a saved state and the release.
-    resumption: Option<Resumption>,
-    /// Seats that no gateway has reclaimed by then are marked away: their gateways are gone, or have forgotten them.
-    reclaim_by_ms: Option<u64>,
-    /// No grace period ends before this time.
-    seats_held_until_ms: u64,
-    /// The reason with which the match fails if a stop of its node ends it.
-    stop_reason: &'static str,
-    /// Until when seats are reserved for invited players; none before the match runs.
-    reserved_until_ms: Option<u64>,
-    /// Until when the seats are reserved that the match asked for since.
-    backfilled_until_ms: BTreeMap<PlayerId, u64>,
-    counts: Counts,
+
+    /// The results of the last event.
     applied: Applied,
-    log_limiter: LogLimiter,
+    /// Events that the last ones have caused. They come before any other.
+    follow_ups: VecDeque<Event>,
     /// No event is applied before this time.
     throttled_until_ms: u64,
-    incidents: Incidents,
-    failed_inputs: FailedInputs,
+    counts: Counts,
+
+    life: Lifecycle,
+    streams: Streams,
+    admissions: Admissions,
+    reservations: Reservations,
+    grace: Grace,
+    inputs: Inputs,
+    tick_pace: TickPace,
+    mail: Mailbox,
+    transfers: Transfers,
+    saving: Saving,
+    copying: Copying,
+    audience: Audience,
     blame: Blame,
-    /// Something has changed that a backup must know, and that follows from no event.
-    is_changed: bool,
-    /// See [`Room::is_tape_due`].
-    is_tape_due: bool,
-    /// Until then the ring keeps what gateways have confirmed, too.
-    keeps_outputs_until_ms: u64,
-    /// The last upgrade, if there was one.
-    upgraded: Option<Box<Upgraded>>,
-    /// Timers that were set again because their calls failed, and how often in a row that was.
-    failed_timers: BTreeMap<u32, u32>,
-    /// A node of 0.1.0 gets the records of the events, so there must be none that it cannot replay.
-    has_older_copy: bool,
-    /// A node of 0.2.0 or earlier gets them, so there must be none that it would replay differently.
-    has_copy_before_0_3: bool,
-    /// A node of 0.3.0 or earlier gets the records of the events, so there must be none that it would replay differently.
-    has_copy_before_0_4: bool,
+    retries: Retries,
+    upgrade_watch: UpgradeWatch,
+    log: Log,
 }
 
 impl Room {
@@ -217,61 +158,33 @@ impl Room {
         if game.history().is_none() {
             game.keep_history();
         }
-        let start = game.part().start();
-        let (head, grace_ms, tick_ms) = (head_of(&game, &config), u64::from(start.grace_ms), tick_ms_of(start));
-        let now_ms = game.part().now_ms();
-        let saving = config.save_every_ms.map(|every_ms| SaveSchedule::new(every_ms, 0));
         let mut room = Self {
-            empty_after_ms: empty_after_ms(&game, &config),
-            waiting_joins: Vec::new(),
-            overtaken_joins: Vec::new(),
-            holds_mark: None,
+            head: head_of(&game, &config),
+            applied: Applied::default(),
+            follow_ups: VecDeque::new(),
+            throttled_until_ms: 0,
+            counts: Counts::default(),
+            life: Lifecycle::new(),
+            streams: Streams::default(),
+            admissions: Admissions::default(),
+            reservations: Reservations::default(),
+            grace: Grace::new(&game, &config),
+            inputs: Inputs::default(),
+            tick_pace: TickPace::default(),
+            mail: Mailbox::default(),
+            transfers: Transfers::default(),
+            saving: Saving::new(game.part(), &config, 0),
+            copying: Copying::new(),
+            audience: Audience::default(),
+            blame: Blame::default(),
+            retries: Retries::default(),
+            upgrade_watch: UpgradeWatch::default(),
+            log: Log::default(),
             game,
             config,
-            head,
-            phase: Phase::Starting,
-            match_end: None,
-            is_end_reported: false,
-            end_held_until_ms: None,
-            last_commits: None,
-            streams: Vec::new(),
-            audience: None,
-            follow_ups: VecDeque::new(),
-            before_release: Vec::new(),
-            grace_ms,
-            tick_ms,
-            tick_pace: TickPace::default(),
-            pacing: None,
-            missed_steps: 0,
-            empty_since_ms: Some(now_ms),
-            saving,
-            save_mode: None,
-            repeats: Repeats::new(now_ms),
-            mail: Mailbox::default(),
-            resumption: None,
-            reclaim_by_ms: None,
-            seats_held_until_ms: 0,
-            stop_reason: "draining",
-            reserved_until_ms: None,
-            backfilled_until_ms: BTreeMap::new(),
-            counts: Counts::default(),
-            applied: Applied::default(),
-            log_limiter: LogLimiter::default(),
-            throttled_until_ms: 0,
-            incidents: Incidents::default(),
-            failed_inputs: FailedInputs::default(),
-            blame: Blame::default(),
-            is_changed: false,
-            is_tape_due: false,
-            keeps_outputs_until_ms: 0,
-            upgraded: None,
-            failed_timers: BTreeMap::new(),
-            has_older_copy: false,
-            has_copy_before_0_3: false,
-            has_copy_before_0_4: false,
         };
-        room.follow_pace();
-        room.follow_audience();
+        room.inputs.follow(&room.game, &mut room.streams);
+        room.audience.follow(&room.game);
         room
     }
 
@@ -310,12 +223,12 @@ impl Room {
 
     /// The end of the match, once it is over.
     pub fn match_end(&self) -> Option<&MatchEnd> {
-        self.match_end.as_ref()
+        self.life.end()
     }
 
     /// Whether the room has asked for its end to be written.
     pub fn is_end_reported(&self) -> bool {
-        self.is_end_reported
+        self.life.is_end_reported()
     }
 
     /// The match as it has ended, if anybody has a seat to come back to.
@@ -324,9 +237,9 @@ impl Room {
         has_players.then(|| EndedMatch {
             head: MatchHead::clone(&self.head),
             part: self.game.encode_part(IncludeRing::Yes),
-            grace_ms: self.grace_ms,
+            grace_ms: self.game.part().start().grace_ms.into(),
             has_away_seat: self.game.part().first_away_since_ms().is_some(),
-            failed: self.failed_inputs.all(),
+            failed: self.inputs.failed().all(),
         })
     }
 
@@ -343,10 +256,7 @@ impl Room {
     /// Makes the current state the base from which a failed call is undone. This takes time, to be recorded with
     /// [`Room::base_took`].
     pub fn renew_base(&mut self) {
-        // A copy that began with a base from after the end would take the match for running.
-        if self.match_end.is_none() {
-            self.game.renew_base();
-        }
+        copying::renew_base(&mut self.game, self.life.end());
     }
 
     /// Records how long the last [`Room::renew_base`] took.
@@ -370,18 +280,24 @@ impl Room {
 
     /// Returns the counts since the last call, and resets them.
     pub fn take_counts(&mut self) -> Counts {
+        self.counts.log_dropped = self.log.take_dropped();
         std::mem::take(&mut self.counts)
+    }
+
+    /// The players who have a seat or may come back to one, if that has changed since the last call.
+    pub(crate) fn take_holds(&mut self) -> Option<Vec<(PlayerId, Hold)>> {
+        self.admissions.take_holds(&self.game, self.life.end())
+    }
+
+    /// Whether `start` goes on over several calls, and has not finished.
+    pub(crate) fn is_starting(&self) -> bool {
+        is_starting(&self.game)
     }
 
     /// Applies `start`. If the module refuses, the match has ended before anything was sent.
     pub fn start(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Result<(), Refusal> {
-        // The largest number asks for whatever the operator allows.
-        if let (Some(asked_ms), Some(granted_ms)) = (self.game.module().manifest().empty_ms(), self.empty_after_ms)
-            && asked_ms != u32::MAX
-            && granted_ms < asked_ms.into()
-        {
-            let line = format!("the match stays empty for {granted_ms} ms, not {asked_ms} (matches.empty_max)");
-            self.warn(now_ms, line, out);
+        if let Some(line) = self.grace.shortfall(&self.game) {
+            self.log.warn(now_ms, line, out);
         }
         self.apply(now_ms, Event::Start, out);
         if let Some(reason) = self.applied.refused.take() {
@@ -389,33 +305,31 @@ impl Room {
                 Refusal::new(ErrorCode::MatchRefused, "the module refused to start this match").with("reason", reason),
             );
         }
-        match &self.match_end {
+        match self.life.end() {
             Some(MatchEnd::Failed { reason }) => Err(failed_to_start(reason)),
             Some(MatchEnd::Ended { .. }) | None => Ok(()),
         }
     }
 
-    /// The match's row says `running` under our epoch: the match may send.
+    /// Opens the room, because the match's row says `running` under our epoch. From now on the match may send.
     pub fn release(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        if self.phase != Phase::Starting {
+        if self.life.is_open() {
             return;
         }
-        if self.match_end.is_some() {
-            self.phase = Phase::Over { since_ms: now_ms };
-            if self.resumption.take().is_some() {
+        let resumption = self.life.open(now_ms);
+        if self.life.is_over() {
+            if resumption.is_some() {
                 // Its last writes and mail may not have left the previous owner. The match logic is not called any more.
                 self.resume_play(now_ms, Resumption::Copied, out);
             }
             self.send_mail(now_ms, false, out);
-            self.report_end(now_ms, out);
-            return;
+            return self.life.report_end(now_ms, self.game.part(), out);
         }
-        self.phase = Phase::Running;
-        self.reserved_until_ms = Some(now_ms + self.config.reserve_ms);
-        if let Some(why) = self.resumption.take() {
+        self.reservations.begin(now_ms + self.config.reserve_ms);
+        if let Some(why) = resumption {
             self.resume_play(now_ms, why, out);
         }
-        for event in std::mem::take(&mut self.before_release) {
+        for event in self.life.take_early_events() {
             self.external_event(now_ms, event, out);
             self.run_follow_ups(now_ms, out);
         }
@@ -423,9 +337,9 @@ impl Room {
         self.send_mail(now_ms, false, out);
     }
 
-    /// Whether gateways may send to this match. Before its release, a match is answered for as if it were not here.
+    /// Whether gateways may send to this match. Until then, a match is answered for as if it were not here.
     pub fn is_open(&self) -> bool {
-        self.phase != Phase::Starting
+        self.life.is_open()
     }
 
     /// An answer to an effect; none if the effect has no answer and was performed.
@@ -462,36 +376,16 @@ impl Room {
             let line = format!(
                 "scan {request} was cut off at {SCAN_MAX} values: build the module again, and continue from the cursor"
             );
-            self.report(now_ms, TroubleKind::ValueLost, line, out);
+            self.log.report(now_ms, TroubleKind::ValueLost, line, out);
         }
         entries
     }
 
-    /// Counts trouble that the node has found, and logs it.
-    fn report(&mut self, now_ms: u64, kind: TroubleKind, line: String, out: &mut Vec<RoomEffect>) {
-        out.push(RoomEffect::trouble(kind, &line));
-        self.warn(now_ms, line, out);
-    }
-
-    /// Adds a warning of the node to the match's log.
-    fn warn(&mut self, now_ms: u64, line: String, out: &mut Vec<RoomEffect>) {
-        let level = LogLevel::Warn;
-        match self.log_limiter.allow(now_ms, level) {
-            Some(_) => out.push(RoomEffect::Log { level, line }),
-            None => self.counts.log_dropped += 1,
-        }
-    }
-
-    /// Applies an event from outside that no gateway has sent. Before the match is released, the event is queued.
+    /// Applies an event from outside that no gateway has sent. Before the room opens, the event is queued.
     fn external_event(&mut self, now_ms: u64, event: Event, out: &mut Vec<RoomEffect>) {
-        match self.phase {
-            // An effect of `start` may be answered before the row says `running`. That answer must not be lost.
-            Phase::Starting if self.before_release.len() < BEFORE_RELEASE_MAX => self.before_release.push(event),
-            Phase::Running if self.match_end.is_none() => {
-                self.apply(now_ms, event, out);
-                self.begin_follow_ups(now_ms, out);
-            }
-            Phase::Starting | Phase::Running | Phase::Over { .. } => {}
+        if let Some(event) = self.life.admit(event) {
+            self.apply(now_ms, event, out);
+            self.begin_follow_ups(now_ms, out);
         }
     }
 
@@ -511,19 +405,19 @@ impl Room {
 
     /// Ends the match on request.
     pub fn end(&mut self, now_ms: u64, reason: EndReason, out: &mut Vec<RoomEffect>) {
-        if self.match_end.is_none() {
+        if self.life.end().is_none() {
             self.apply(now_ms, Event::End { reason }, out);
         }
     }
 
     /// Takes a player's seat away, or the reservation for one. Returns whether there was either.
     pub fn kick(&mut self, now_ms: u64, player: PlayerId, reason: &str, out: &mut Vec<RoomEffect>) -> bool {
-        if self.phase != Phase::Running {
+        if !self.life.is_running() {
             return false;
         }
         let part = self.game.part();
         let Some(seat) = part.seat_of(player) else {
-            let is_invited = part.reservations().iter().any(|invitee| invitee.player == player);
+            let is_invited = reservations::is_invited(part, player);
             if is_invited {
                 let reason = match reason {
                     TICKET_LEFT => LeaveReason::Left,
@@ -545,28 +439,79 @@ impl Room {
         true
     }
 
+    /// Gives the match logic the signal `operator`, with this JSON text.
+    ///
+    /// # Errors
+    /// `match.closed`, `unavailable` (it does not run yet), `match.input_failed` (the call was undone).
+    pub fn signal(&mut self, now_ms: u64, data: String, out: &mut Vec<RoomEffect>) -> Result<(), Refusal> {
+        if self.life.end().is_some() {
+            return Err(Refusal::new(ErrorCode::MatchClosed, "the match is over"));
+        }
+        if !self.life.is_open() {
+            return Err(Refusal::new(ErrorCode::Unavailable, "the match is starting; try again"));
+        }
+        let topic = Topic::Operator { data };
+        self.apply(now_ms, Event::Signal { topic }, out);
+        let failure = self.applied.failure.as_ref().map(ToString::to_string);
+        self.begin_follow_ups(now_ms, out);
+        failure.map_or(Ok(()), |reason| {
+            let message = "the match logic failed on the signal, which had no effect";
+            Err(Refusal::new(ErrorCode::MatchInputFailed, message).with("reason", reason))
+        })
+    }
+
+    /// How many seats the matchmaker may reserve now. None if the match neither asks for players nor awaits any that it asked for.
+    pub fn backfill_seats(&self) -> Option<u32> {
+        reservations::open_seats(self.game.part()).filter(|_| self.life.is_running())
+    }
+
+    /// The match as the matchmaker sees it; none if [`Room::backfill_seats`] is.
+    pub fn vacancy(&self) -> Option<Vacancy> {
+        Some(reservations::vacancy(self.game.part(), self.backfill_seats()?))
+    }
+
+    /// Reserves seats, and gives the match logic the signal `invitee.added` for each. A seat that is reserved already is kept for longer.
+    ///
+    /// # Errors
+    /// `match.closed` if the match does not ask for players, `match.full` if for fewer, and `match.refused` if it has other players than
+    /// the invitees were compared with. No seat was reserved then.
+    pub fn reserve(&mut self, now_ms: u64, reservation: Reservation, out: &mut Vec<RoomEffect>) -> Result<(), Refusal> {
+        let closed = || Refusal::new(ErrorCode::MatchClosed, "the match asks for no players");
+        let (vacancy, until_ms) = (self.vacancy().ok_or_else(closed)?, now_ms + self.config.reserve_ms);
+        let added = (self.reservations).add(self.game.part(), &vacancy, reservation, until_ms)?;
+        if !added.is_empty() {
+            self.apply(now_ms, Event::Reserve(added.clone()), out);
+        }
+        for invitee in added {
+            let topic = Topic::InviteeAdded(Box::new(invitee));
+            self.external_event(now_ms, Event::Signal { topic }, out);
+            self.run_follow_ups(now_ms, out);
+        }
+        self.life.end().map_or(Ok(()), |_| Err(closed()))
+    }
+
+    /// An invited player does not join: the seat is free for others, and the match logic is signalled.
+    fn withdraw_invitation(&mut self, now_ms: u64, player: PlayerId, reason: LeaveReason, out: &mut Vec<RoomEffect>) {
+        self.apply(now_ms, Event::Unreserve { player }, out);
+        self.run_follow_ups(now_ms, out);
+        if self.life.is_running() {
+            let topic = Topic::InviteeAbsent { player, reason };
+            self.apply(now_ms, Event::Signal { topic }, out);
+            self.run_follow_ups(now_ms, out);
+        }
+    }
+
     /// Passes the frames that are due to `send`, which returns whether the transport took them.
     pub fn flush(&mut self, mut send: impl FnMut(&NodeLife, DownFrame) -> bool) {
-        if self.phase == Phase::Starting {
+        if !self.life.is_open() {
             return;
         }
-        let (match_id, epoch) = (self.id(), self.config.epoch);
-        let mut snapshot = None;
-        for stream in &mut self.streams {
-            if let Some(state) = self.game.part().state() {
-                stream.complete_state(state, self.game.module().inputs(), &mut snapshot);
-            }
-            if let Some(frame) = stream.take_frame(match_id, epoch, &self.head) {
-                let prev = frame.prev;
-                let gateway = stream.gateway().clone();
-                if !send(&gateway, frame) {
-                    stream.refused(prev);
-                }
-            }
-        }
-        self.flush_audience(|gateway, frame| _ = send(gateway, frame));
-        if self.phase == Phase::Running {
-            self.streams.retain(|stream| !stream.is_idle());
+        let epoch = self.config.epoch;
+        self.streams.flush(&self.game, epoch, &self.head, &mut send);
+        let send = |gateway: &NodeLife, frame| _ = send(gateway, frame);
+        self.audience.flush(&self.game, epoch, self.life.end(), send);
+        if self.life.is_running() {
+            self.streams.drop_idle();
         }
     }
 
@@ -574,7 +519,7 @@ impl Room {
     /// nothing.
     pub fn is_listed_as(&self, shown: Option<&ListedMatch>) -> bool {
         let part = self.game.part();
-        let listed = self.phase == Phase::Running && part.start().listed && !self.config.private;
+        let listed = self.life.is_running() && part.start().listed && !self.config.private;
         match shown {
             None => !listed,
             Some(shown) => {
@@ -591,7 +536,7 @@ impl Room {
     pub fn listing(&self) -> Option<ListedMatch> {
         let part = self.game.part();
         let start = part.start();
-        (self.phase == Phase::Running && start.listed && !self.config.private).then(|| ListedMatch {
+        (self.life.is_running() && start.listed && !self.config.private).then(|| ListedMatch {
             target: start.match_id,
             module: start.module.clone(),
             players: part.player_count() as u32,
@@ -620,25 +565,19 @@ impl Room {
             owner: Some(self.config.node.clone()),
             backup: None,
             epoch: self.config.epoch,
-            status: match (&self.phase, &self.match_end) {
-                (Phase::Starting, _) => "starting",
-                (Phase::Running, _) => "running",
-                (Phase::Over { .. }, Some(MatchEnd::Failed { .. })) => "failed",
-                (Phase::Over { .. }, _) => "ended",
-            }
-            .into(),
+            status: self.life.status().into(),
             players: part.player_count() as u32,
             durability: start.durability.as_str().into(),
             unsaved: saves.unsaved.as_deref().map(str::to_owned),
             saved_as_images: saves.as_images.as_deref().map(str::to_owned),
             state_hash,
             outcome: None,
-            failures: self.incidents.kept().cloned().collect(),
+            failures: self.log.failures(),
             trouble: Vec::new(),
             usage: Some(usage),
             waits: None,
             version: Some(self.config.version.to_string()),
-            upgrade: self.upgraded.as_ref().map(|upgraded| upgraded.last.clone()),
+            upgrade: self.upgrade_watch.last().cloned(),
             label: part.label().to_vec(),
         }
     }
@@ -656,20 +595,5 @@ fn head_of(game: &Match, config: &RoomConfig) -> Arc<MatchHead> {
     })
 }
 
-fn empty_after_ms(game: &Match, config: &RoomConfig) -> Option<u64> {
-    let asked_ms = game.module().manifest().empty_ms().map_or(0, u64::from);
-    Some(config.empty_after_ms?.max(asked_ms.min(config.empty_max_ms)))
-}
-
-fn failed_to_start(reason: &str) -> Refusal {
-    Refusal::new(ErrorCode::ModuleInvalid, "the match failed to start").with("reason", reason)
-}
-
-fn tick_ms_of(start: &StartRecord) -> u64 {
-    1_000u64.checked_div(u64::from(start.tick_hz)).unwrap_or(0)
-}
-
-#[cfg(test)]
-mod invited;
 #[cfg(test)]
 mod tests;

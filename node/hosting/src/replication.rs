@@ -39,7 +39,7 @@ use crate::owner::capacity::Capacity;
 use rookery_base::clock::boot_ms;
 use rookery_cluster::channels::REPLICATION;
 use rookery_cluster::context::NodeContext;
-use rookery_cluster::facts::zone_fact;
+use rookery_cluster::facts::{Release, zone_fact};
 use rookery_cluster::member::{LocalMember, life_of, node_id};
 use rookery_config::Service;
 use rookery_executor::Executor;
@@ -467,6 +467,11 @@ impl PrimaryIo for Replicator {
     fn keep_copy(&self, next: &NodeLife, match_id: MatchId, epoch: u64, room: CapturedRoom) -> bool {
         self.with_copies(|copies| copies.keep(match_id, next.clone(), epoch, room));
         true
+    }
+
+    fn release_of(&self, node: &NodeLife) -> Release {
+        let member = self.parts.member.find(&node.name);
+        member.map_or(Release::PREVIOUS, |member| Release::of(&member))
     }
 
     fn is_store_up(&self) -> bool {

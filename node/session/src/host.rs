@@ -12,7 +12,7 @@ use futures_util::stream::FuturesOrdered;
 use rookery_auth::{Accounts, Admission, ResumeToken};
 use rookery_base::metrics::ResumedFrom;
 use rookery_boxed::boxed;
-use rookery_cluster::player_search::PlayerLocation;
+use rookery_executor::player_search::PlayerLocation;
 use rookery_gateway::outbox::Close;
 use rookery_gateway::settings::Settings;
 use rookery_gateway::{SessionHost, SocketInfo};

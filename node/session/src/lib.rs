@@ -21,7 +21,7 @@ mod shortcut;
 #[cfg(test)]
 mod simulation;
 
-pub use rookery_cluster::player_search;
+pub use rookery_executor::player_search;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;

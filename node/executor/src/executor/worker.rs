@@ -340,6 +340,7 @@ impl Worker {
     }
 
     /// Finishes what the room's last event has caused, then steps the room and performs the effects.
+    #[cfg_attr(test, track_caller)]
     fn finish_and_step<T>(
         &mut self,
         slot: usize,
@@ -353,6 +354,7 @@ impl Worker {
 
     /// Steps a room that may be busy, and performs the effects. Only for steps that cause no event of the match, or that continue with what
     /// is under way; all others use [`Worker::finish_and_step`].
+    #[cfg_attr(test, track_caller)]
     fn step_room<T>(&mut self, slot: usize, step: impl FnOnce(&mut Room, u64, &mut Vec<RoomEffect>) -> T) -> Option<T> {
         let began = self.clock;
         let mut owned = self.rooms.get_mut(slot)?.take()?;

@@ -1,94 +1,290 @@
-//! Who gets a new seat: the match's password and the module's gate `join` before it, and the match logic's `join` on it.
+//! Who gets a seat: a newcomer behind the match's password and the module's gate `join`, or the latest connection of a seated player.
 //!
-//! Pure, as the room is. Invariants: no client gets a new seat in a match with a gate unless the gate of the running version has let it
-//! pass. A player who is kicked within `join` is in no stream when the outputs of that call are collected. The event and its outputs are
-//! the same as for any other player, so that every version replays them alike.
+//! Pure. It decides, and the room applies the event. Invariants: no client gets a new seat in a match with a gate unless the gate of the
+//! running version has let it pass. A player who is kicked within `join` is in no stream when the outputs of that call are collected. The
+//! event and its outputs are the same as for any other player, so that every version replays them alike.
 
 #![deny(clippy::disallowed_methods)]
 
-use rookery_protocol::Seat;
-use rookery_protocol::client::{JoinRole, LeaveReason};
+mod claims;
+mod coming_back;
+mod starting;
+
+use bytes::Bytes;
+use rookery_protocol::client::{JoinRole, Payload, Role};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::{Audience, Body};
-use rookery_protocol::peer::admission::{Dismissal, GateVerdict, GatedMatch};
+use rookery_protocol::peer::admission::{Dismissal, GateVerdict, GatedMatch, aborted};
+use rookery_protocol::peer::seats::Hold;
 use rookery_protocol::peer::{Item, JoinRequest, WirePayload};
-use rookery_runtime::matches::machine::Applied;
+use rookery_protocol::{NodeLife, PlayerId, Seat};
+use rookery_runtime::matches::machine::{Applied, Match};
+use rookery_runtime::matches::part::{Admission, HostPart};
 
-use super::{Room, RoomEffect};
+use self::claims::{Claim, Holder};
+pub(super) use self::claims::{Reclaim, asked_ms, holds_seat, judge_reclaim};
+pub(super) use self::coming_back::{newest_players, occupant};
+pub use self::starting::refusal_in;
+pub(super) use self::starting::{fail_with_start, failed_to_start, is_starting};
+use super::config::RoomConfig;
+use super::effect::MatchEnd;
+use super::mail::RESEND_AFTER_MS;
+use super::streams::Streams;
+use crate::stream::Stream;
 
-impl Room {
-    /// Returns the answer to the gateway of a join that has not shown the match's password. A player whose seat has lapsed has shown it before.
-    pub(super) fn pass_lock(&self, request: &JoinRequest) -> Result<(), Box<Item>> {
-        let (req, terms) = (request.req, request.terms.as_ref());
-        let has_shown = || terms.is_some_and(|terms| terms.is_unlocked) || self.lapse_of(request.player).is_some();
-        if !self.game.part().start().is_locked || has_shown() {
-            return Ok(());
-        }
-        Err(Box::new(match terms.and(self.config.password.as_deref()) {
-            Some(hash) => Item::AskPassword { req, hash: hash.into() },
-            None => {
-                let message = "the match has a password, which your node is too old to check: connect to another one";
-                let refusal = Refusal::new(ErrorCode::Unavailable, message);
-                Item::Refused { req, refusal }
-            }
-        }))
+/// How long a join waits for `start`. Its gateway would give it up after 15 s, and could not name the cause.
+const WAIT_MAX_MS: u64 = 10_000;
+
+/// Further joins that wait for `start` come again when their gateways resend them, every 2 s.
+const WAITING_MAX: usize = 1_024;
+
+/// Refused joins that a room remembers. Copies of one arrive only until its gateway has the refusal.
+const OVERTAKEN_MAX: usize = 64;
+
+/// A join, named by its gateway, its stream and its number.
+type JoinId = (NodeLife, u64, u64);
+
+/// What a room remembers of joins.
+#[derive(Debug, Default)]
+pub(super) struct Admissions {
+    /// The joins that wait for `start`.
+    waiting: Vec<JoinId>,
+    /// The last joins that have lost a seat to a newer connection. Their streams may be closed.
+    overtaken: Vec<JoinId>,
+    /// What [`Admissions::take_holds`] saw last: the next seat, how many people sat here, and whether the match was over.
+    holds_mark: Option<(Seat, u32, bool)>,
+}
+
+/// The seat that a join is for.
+#[derive(Debug, PartialEq)]
+pub(super) enum Seating {
+    /// The player has it already. [`Admissions::claim`] decides between their connections.
+    Held(Seat),
+    /// It is free, and the match logic's `join` gets this data.
+    New { seat: Seat, role: Role, ctx: Bytes },
+}
+
+impl Admissions {
+    /// Decides about a join. If that gets no seat, its stream has the answer, or the join waits for `start`.
+    pub(super) fn admit(
+        &mut self,
+        game: &Match,
+        config: &RoomConfig,
+        request: &JoinRequest,
+        stream: &mut Stream,
+    ) -> Option<Seating> {
+        let seating = self.try_admit(game, config, request, stream);
+        seating.unwrap_or_else(|refusal| answer(stream, refusing(request, refusal)))
     }
 
-    /// Returns the data with which a join takes a new seat, or else the answer to its gateway.
-    pub(super) fn pass_gate(&self, request: &JoinRequest) -> Result<WirePayload, Box<Item>> {
-        let (module, req) = (self.game.module(), request.req);
-        if !module.has_join_gate() {
-            return Ok(request.ctx.clone());
+    fn try_admit(
+        &mut self,
+        game: &Match,
+        config: &RoomConfig,
+        request: &JoinRequest,
+        stream: &mut Stream,
+    ) -> Result<Option<Seating>, Refusal> {
+        let part = game.part();
+        if part.transfer_of(request.player).is_some() {
+            // If the player were admitted now, they would be in two matches.
+            let refusal = Refusal::new(ErrorCode::Unavailable, "the player is on the way to another match");
+            return Err(refusal.with("retry_ms", RESEND_AFTER_MS));
         }
-        Err(Box::new(match &request.gate {
-            Some(GateVerdict::Passed { digest, data }) if *digest == module.digest() => {
-                return Ok(data.as_ref().unwrap_or(&request.ctx).clone());
-            }
-            // After an upgrade the new version is asked: its `join` may expect other data.
-            Some(_) => Item::AskGate {
-                req,
-                gated: Box::new(GatedMatch {
-                    module: self.head.module.clone(),
-                    digest: module.digest(),
-                    codec: self.head.codec,
-                    label: self.game.part().label().to_vec(),
-                }),
-            },
-            None => {
-                let message = "the match has a gate, which your node is too old to ask: connect to another one";
-                let refusal = Refusal::new(ErrorCode::Unavailable, message);
-                Item::Refused { req, refusal }
-            }
-        }))
-    }
-
-    /// The gate has refused this join. The match does not wait for a player whom it has invited.
-    pub(super) fn withdraw_refused(&mut self, now_ms: u64, request: &JoinRequest, out: &mut Vec<RoomEffect>) {
-        let mut invited = self.game.part().reservations().iter();
-        if request.role == JoinRole::Player && invited.any(|invitee| invitee.player == request.player) {
-            self.withdraw_invitation(now_ms, request.player, LeaveReason::Kicked, out);
-        }
-    }
-
-    /// Takes the seat out of its stream if the join that was just applied has kicked its own player, and answers that join.
-    pub(super) fn dismiss_if_kicked(&mut self, stream: usize, seat: Seat, request: &JoinRequest) {
-        let Some(dismissal) = dismissal_of(&self.applied, seat) else {
-            return;
+        let decode = |ctx: &WirePayload| {
+            let decoded = Payload::from(ctx.clone()).into_bytes(part.start().codec);
+            decoded.map_err(|error| Refusal::new(ErrorCode::BadMessage, format!("ctx: {error}")))
         };
-        let req = request.req;
-        self.streams[stream].remove(seat);
-        self.streams[stream].item(match request.gate {
-            Some(_) => Item::Dismissed {
-                req,
-                dismissal: Box::new(dismissal),
+        decode(&request.ctx)?;
+        let role = match request.role {
+            JoinRole::Player => Role::Player,
+            JoinRole::Spectator => Role::Spectator,
+        };
+        let admission = coming_back::admit(game, request.player, role);
+        let is_answered = matches!(admission, Admission::Seated { seat } if stream.has_join(seat, request.req));
+        if !is_answered && request.terms.as_ref().is_some_and(|terms| terms.is_aborted) {
+            return Err(aborted());
+        }
+        match admission {
+            Admission::Seated { seat } => Ok(Some(Seating::Held(seat))),
+            _ if request.returning.is_some_and(|returning| returning.keeps_seat) => Err(not_here()),
+            _ if is_starting(game) => self.await_start(stream, request).map(|()| None),
+            Admission::Full => Err(Refusal::new(ErrorCode::MatchFull, "no seat is free")),
+            Admission::Closed => Err(Refusal::new(ErrorCode::MatchClosed, "the match takes no more players")),
+            Admission::Free { .. }
+                if role == Role::Spectator && part.spectator_count() >= config.spectators_max as usize =>
+            {
+                let message = "no seat is free (matches.spectators_max): with the gate `watch`, an audience needs none";
+                Err(Refusal::new(ErrorCode::MatchFull, message))
+            }
+            Admission::Free { .. } if !passes_lock(part, request) => {
+                let unknown = || Refusal::new(ErrorCode::Unavailable, "the match's password cannot be checked");
+                let (req, hash) = (request.req, config.password.as_deref().ok_or_else(unknown)?.into());
+                Ok(answer(stream, Item::AskPassword { req, hash }))
+            }
+            Admission::Free { seat, .. } => match data_behind_gate(game, request) {
+                Some(data) => decode(data).map(|ctx| Some(Seating::New { seat, role, ctx })),
+                None => Ok(answer(stream, asking_gate(game, request))),
             },
-            // An older gateway sends the state to every seat that it is told of.
-            None => Item::Refused {
-                req,
-                refusal: refused(dismissal.reason),
-            },
-        });
+        }
     }
+
+    /// Decides whether a join through the stream at `index` gets the seat that its player has. If so, the join has its attachment number
+    /// afterwards. Otherwise it is answered.
+    pub(super) fn claim(
+        &mut self,
+        now_ms: u64,
+        part: &HostPart,
+        (index, seat): (usize, Seat),
+        request: &mut JoinRequest,
+        streams: &mut Streams,
+    ) -> Option<Takeover> {
+        let (current, req) = (part.seat(seat)?, request.req);
+        if part.is_kicked(seat) {
+            return answer(&mut streams[index], refusing(request, not_here()));
+        }
+        let held = current.attachment.as_ref()?;
+        if streams[index].has_join(seat, req) {
+            // The answer is in this stream already, or will come from the ring.
+            return None;
+        }
+        let join = id_of(&streams[index], request);
+        let holder = Holder {
+            attachment: held,
+            is_away: current.away_since_ms.is_some(),
+            asked_ms: streams.asked_ms(seat),
+            has_won: self.overtaken.contains(&join),
+        };
+        match claims::judge(now_ms, holder, request) {
+            Claim::Granted { number } => request.attachment.number = number,
+            Claim::Contested { held } => return answer(&mut streams[index], Item::Contested { req, held }),
+            Claim::Replaced => {
+                self.overtaken.truncate(OVERTAKEN_MAX - 1);
+                self.overtaken.insert(0, join);
+                let refusal = Refusal::new(ErrorCode::Forbidden, "a newer connection of this player holds the seat");
+                return answer(&mut streams[index], refusing(request, refusal));
+            }
+        }
+        let notice = (request.attachment.session != held.session).then(|| Item::Replaced {
+            seat,
+            attachment: held.number,
+            is_resumed: claims::is_successor(request, held),
+        });
+        let role = current.role;
+        Some(Takeover { role, notice })
+    }
+
+    /// Has a join wait, unless it has waited for too long.
+    fn await_start(&mut self, stream: &Stream, request: &JoinRequest) -> Result<(), Refusal> {
+        if request.asked.is_some_and(|asked| asked.ago_ms >= WAIT_MAX_MS) {
+            let message = "the match's `start` has not finished yet";
+            return Err(Refusal::new(ErrorCode::Unavailable, message));
+        }
+        let join = id_of(stream, request);
+        if self.waiting.len() < WAITING_MAX && !self.waiting.contains(&join) {
+            self.waiting.push(join);
+        }
+        Ok(())
+    }
+
+    /// Answers the joins that wait, if `start` is over. `end` is the end of the match, if that is why.
+    pub(super) fn answer_waiting(&mut self, game: &Match, end: Option<&MatchEnd>, streams: &mut Streams) {
+        if self.waiting.is_empty() || end.is_none() && is_starting(game) {
+            return;
+        }
+        let refusal = end.and_then(|end| match end {
+            MatchEnd::Failed { reason } => Some(failed_to_start(reason)),
+            MatchEnd::Ended { outcome } => starting::late_refusal(outcome, game.part().start().codec).map(refused),
+        });
+        for (gateway, stream, req) in std::mem::take(&mut self.waiting) {
+            let item = match refusal.clone() {
+                Some(refusal) => Item::Refused { req, refusal },
+                None => Item::Contested { req, held: 0 },
+            };
+            streams.send(&gateway, stream, item);
+        }
+    }
+
+    /// The players who have a seat or may come back to one, if that has changed since the last call.
+    pub(super) fn take_holds(&mut self, game: &Match, end: Option<&MatchEnd>) -> Option<Vec<(PlayerId, Hold)>> {
+        let mark = (game.part().next_seat(), game.part().human_count() as u32, end.is_some());
+        (self.holds_mark.replace(mark) != Some(mark)).then(|| match end {
+            Some(_) => Vec::new(),
+            None => coming_back::holds(game),
+        })
+    }
+
+    /// Has the holds listed again, since another version may keep seats differently.
+    pub(super) fn renew_holds(&mut self) {
+        self.holds_mark = None;
+    }
+}
+
+/// A connection gets a seat that its player has.
+pub(super) struct Takeover {
+    pub(super) role: Role,
+    /// What the seat's previous connection is told, if that is another one.
+    pub(super) notice: Option<Item>,
+}
+
+fn id_of(stream: &Stream, request: &JoinRequest) -> JoinId {
+    (stream.gateway().clone(), stream.number(), request.req)
+}
+
+/// Answers a join that gets no seat.
+fn answer<T>(stream: &mut Stream, item: Item) -> Option<T> {
+    stream.item(item);
+    None
+}
+
+pub(super) fn refusing(request: &JoinRequest, refusal: Refusal) -> Item {
+    let req = request.req;
+    Item::Refused { req, refusal }
+}
+
+/// Whether the match has no password, or the join has shown it. A player whose seat has lapsed has shown it before.
+fn passes_lock(part: &HostPart, request: &JoinRequest) -> bool {
+    !part.start().is_locked
+        || request.terms.as_ref().is_some_and(|terms| terms.is_unlocked)
+        || coming_back::lapse_of(part, request.player).is_some()
+}
+
+/// The data with which a join takes a new seat; none if it has not passed the gate. After an upgrade the new version is asked, because
+/// its `join` may expect other data.
+fn data_behind_gate<'a>(game: &Match, request: &'a JoinRequest) -> Option<&'a WirePayload> {
+    match &request.gate {
+        _ if !game.module().has_join_gate() => Some(&request.ctx),
+        Some(GateVerdict::Passed { digest, data }) if *digest == game.module().digest() => {
+            Some(data.as_ref().unwrap_or(&request.ctx))
+        }
+        Some(_) | None => None,
+    }
+}
+
+fn asking_gate(game: &Match, request: &JoinRequest) -> Item {
+    let start = game.part().start();
+    Item::AskGate {
+        req: request.req,
+        gated: Box::new(GatedMatch {
+            module: start.module.clone(),
+            digest: game.module().digest(),
+            codec: start.codec,
+            label: game.part().label().to_vec(),
+        }),
+    }
+}
+
+/// Takes the seat out of its stream if the join that was just applied has kicked its own player, and answers that join.
+pub(super) fn dismiss_if_kicked(applied: &Applied, seat: Seat, request: &JoinRequest, stream: &mut Stream) {
+    if let Some(dismissal) = dismissal_of(applied, seat).map(Box::new) {
+        let req = request.req;
+        stream.remove(seat);
+        stream.item(Item::Dismissed { req, dismissal });
+    }
+}
+
+/// The answer to a connection that follows a player of whom this match knows nothing.
+pub(super) fn not_here() -> Refusal {
+    Refusal::new(ErrorCode::MatchNotJoined, "the player is not here any more")
 }
 
 /// The answer to a player whom the gate or the match logic has refused.

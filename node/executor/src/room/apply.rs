@@ -1,30 +1,29 @@
 //! One event of a match, and everything that comes of it: outputs, effects, follow-up events, failures, and the end.
 //!
-//! Pure, as the room is.
+//! Pure, as the room is. Invariant: the amendment of a failed call comes in the same step as that call, and `match.ending` in the same
+//! step as the event that ended the match. So a backup has both or neither, and whoever continues the match repeats neither.
 
 #![deny(clippy::disallowed_methods)]
 
 use std::time::Duration;
 
-use bytes::Bytes;
-use rookery_protocol::client::Role;
-use rookery_protocol::trouble::{Occurrence, TroubleKind};
+use rookery_protocol::client::{LastCommits, Role};
+use rookery_protocol::peer::UpgradeState;
+use rookery_protocol::trouble::TroubleKind;
 use rookery_protocol::{PlayerId, Seat};
-
-use super::{MatchEnd, Phase, Room, RoomEffect, SavedState, missed};
-use crate::log_limit;
 use rookery_runtime::matches::effect::{Effect, EffectId};
-use rookery_runtime::matches::event::{EndReason, Event, Outcome};
-use rookery_runtime::matches::machine::{Applied, Ending, GivenUp, IncludeRing, LogLevel};
-use rookery_runtime::wasm::Limits;
+use rookery_runtime::matches::event::{Amendment, EndReason, Event, Outcome, Topic};
+use rookery_runtime::matches::machine::{Applied, Ending};
+
+use super::admission::fail_with_start;
+use super::blame::Penalty;
+use super::log::mark_visitors_lines;
+use super::upgrade_watch::Finding;
+use super::{MatchEnd, Room, RoomEffect};
 
 /// A call that was cut off is free up to this much processor time. Undoing it takes less for a match of ordinary size.
 /// For one that cost more, the thread decides where and when the match goes on.
 pub(crate) const COST_FREE: Duration = Duration::from_millis(4);
-
-/// How long the row of a match that is over stays live for its last mail. The row holds the match's name, and the target may
-/// be without a node for much longer. The mail is repeated after this time too, but no backup would take it over.
-pub(super) const MAIL_BEFORE_END_MS: u64 = 60_000;
 
 /// A seat that an event has freed.
 #[derive(Debug, Clone, Copy)]
@@ -38,7 +37,7 @@ pub(super) struct FreedSeat {
 impl Room {
     /// Applies one event, and handles its results.
     pub(super) fn apply(&mut self, now_ms: u64, event: Event, out: &mut Vec<RoomEffect>) {
-        self.settle_rows(now_ms, &event, out);
+        self.modernise(now_ms, &event, out);
         let (left, returned) = match &event {
             Event::Leave { seat, .. } => {
                 let seated = self.game.part().seat(*seat);
@@ -55,7 +54,7 @@ impl Room {
             }
             Event::Return { traveller } => (None, Some(traveller.player)),
             Event::Addressed { .. } => {
-                self.mail.is_due = true;
+                self.mail.addressed();
                 (None, None)
             }
             _ => (None, None),
@@ -67,30 +66,42 @@ impl Room {
         }
     }
 
-    /// Handles the results of an event.
+    /// Switches a match to today's forms of synced rows and inputs before this event, if it was stored without them. The switch is an
+    /// event, so a replay switches where the match did.
+    #[inline]
+    pub(super) fn modernise(&mut self, now_ms: u64, next: &Event, out: &mut Vec<RoomEffect>) {
+        let part = self.game.part();
+        let uses_them = || part.state().is_some() || self.game.module().inputs().is_some();
+        if part.tells_rows_apart() && part.takes_short_forms() || !uses_them() {
+            return;
+        }
+        // None of these has rows before it, or syncs.
+        if !self.game.is_running() || matches!(next, Event::Start | Event::Load { .. } | Event::Save) {
+            return;
+        }
+        let amendment = Amendment {
+            tells_rows_apart: Some(true),
+            takes_short_forms: Some(true),
+            ..Amendment::default()
+        };
+        (self.game).apply(now_ms, Event::Amend(Box::new(amendment)), &mut self.applied);
+        self.handle_results(now_ms, None, out);
+    }
+
+    /// Gives the results of an event to the parts.
     pub(super) fn handle_results(&mut self, now_ms: u64, left: Option<FreedSeat>, out: &mut Vec<RoomEffect>) {
         self.counts.events += 1;
         self.counts.cpu += self.applied.cpu;
-        self.watch_event(now_ms, out);
+        self.watch_upgrade(now_ms, out);
         let is_excused = self.assign_blame(now_ms, left.and_then(|left| left.player), out);
-        self.failed_inputs.note(&self.applied.record, self.game.part());
-        let (outputs, step) = (&self.applied.outputs, self.applied.step.as_ref());
-        let (before, after) = outputs.split_at(step.map_or(0, |step| step.place));
-        for stream in &mut self.streams {
-            let part = self.game.part();
-            before.iter().for_each(|output| missed::collect(stream, part, output));
-            step.into_iter().for_each(|step| stream.collect_step(step));
-            after.iter().for_each(|output| missed::collect(stream, part, output));
+        let (part, applied) = (self.game.part(), &self.applied);
+        self.inputs.note(part, applied, left.map(|left| left.seat));
+        self.streams.collect(part, applied);
+        if self.life.end().is_none() {
+            self.audience.note(&self.game, applied);
         }
-        self.broadcast_event();
         if let Some(FreedSeat { seat, last_n, .. }) = left {
-            let seq = self.game.part().last_seq();
-            self.streams
-                .iter_mut()
-                .for_each(|stream| stream.mark_left(seat, seq, last_n));
-            if let Some(pacing) = &mut self.pacing {
-                pacing.remove(seat);
-            }
+            (self.streams.iter_mut()).for_each(|stream| stream.mark_left(seat, part.last_seq(), last_n));
         }
         let record = &self.applied.record;
         let came = match &record.event {
@@ -103,7 +114,7 @@ impl Room {
         }
         let first_line = out.len();
         if !self.applied.log.is_empty() || !self.applied.trouble.is_empty() {
-            self.write_log(now_ms, out);
+            self.log.write(now_ms, &mut self.applied, out);
         }
         self.follow_ups.extend(self.applied.follow_ups.drain(..));
         if !self.applied.effects.is_empty() {
@@ -113,204 +124,181 @@ impl Room {
                 self.dispatch(id, effect, out);
             }
             if writes {
-                self.forget_effects(out);
+                self.saving.forget_effects(self.game.part(), out);
             }
         }
         if self.applied.failure.is_some() {
-            self.fail_with_start();
+            fail_with_start(&self.game, &mut self.applied);
             self.counts.undone += u64::from(self.applied.given_up.is_none());
             if self.applied.cost > COST_FREE {
                 self.counts.cut_cost += self.applied.cost;
                 // At least the rest of this step waits.
                 self.throttle(now_ms, Duration::from_millis(1));
             }
-            self.note_failure(now_ms, out);
+            let why = self.upgrade_watch.why_not_returned();
+            (self.log).note_failure(now_ms, self.game.part(), &self.applied, why, out);
         }
-        self.mark_visitors_lines(
-            first_line,
-            left.and_then(|left| left.player.filter(|_| left.is_spectator)),
-            out,
-        );
+        let spectator = left.and_then(|left| left.player.filter(|_| left.is_spectator));
+        mark_visitors_lines(self.game.part(), &self.applied.record, spectator, first_line, out);
         let ending = self.applied.ended.take();
-        let match_end = match (&self.applied.given_up, ending.clone()) {
-            (Some(given_up), _) => Some(MatchEnd::Failed {
-                reason: match (given_up, &self.applied.failure) {
-                    (GivenUp::Diverged(_), _) | (_, None) => "diverged".into(),
-                    (
-                        GivenUp::AtTheStart | GivenUp::TooOften | GivenUp::TooSlow | GivenUp::NoHistory(_),
-                        Some(failure),
-                    ) => failure.kind.as_str().into(),
-                },
-            }),
-            (None, Some(Ending::Finished { outcome })) => Some(MatchEnd::Ended { outcome }),
-            (None, Some(Ending::Stopped(EndReason::Operator | EndReason::Empty))) => {
-                Some(MatchEnd::Ended { outcome: Bytes::new() })
-            }
-            (None, Some(Ending::Stopped(EndReason::Draining))) => Some(MatchEnd::Failed {
-                reason: self.stop_reason.into(),
-            }),
-            (None, None) => None,
-        };
-        self.answer_waiting_joins(match_end.as_ref());
-        if let Some(match_end) = match_end {
-            let match_end = self.call_last(now_ms, ending, match_end, out);
-            self.finish(now_ms, match_end, out);
+        let end = self.life.end_after(&self.applied, ending.clone());
+        (self.admissions).answer_waiting(&self.game, end.as_ref(), &mut self.streams);
+        if let Some(end) = end.filter(|_| self.life.end().is_none()) {
+            let end = self.call_last(now_ms, ending, end, out);
+            self.finish(now_ms, end, out);
         }
-        self.prepare_retry(now_ms, out);
+        if let Some(retry) = (self.retries).prepare(now_ms, &self.game, &self.applied, &mut self.log, out) {
+            self.amend_failure(now_ms, retry, out);
+        }
         if is_excused {
-            self.excuse_failure(now_ms, out);
+            let excuse = Amendment {
+                excuses_failure: true,
+                ..Amendment::default()
+            };
+            self.amend_failure(now_ms, excuse, out);
         }
-        self.note_emptiness(now_ms);
-        if self.mail.is_due {
+        self.grace.note(now_ms, self.game.part());
+        if self.mail.is_due() {
             self.send_mail(now_ms, false, out);
         }
-        self.report_end(now_ms, out);
+        self.life.report_end(now_ms, self.game.part(), out);
     }
 
-    /// Hands on the trouble of the last event, and those of its lines that the rate allows.
-    fn write_log(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        out.extend(self.applied.trouble.drain(..).map(Box::new).map(RoomEffect::Trouble));
-        let dropped_before = self.counts.log_dropped;
-        for (level, line) in self.applied.log.drain(..) {
-            let Some(dropped) = self.log_limiter.allow(now_ms, level) else {
-                self.counts.log_dropped += 1;
-                continue;
-            };
-            if dropped > 0 {
-                let line = format!(
-                    "{dropped} lines before this were not written: the match writes more than {} a second",
-                    log_limit::LINES_PER_SECOND
-                );
-                out.push(RoomEffect::Log {
-                    level: LogLevel::Warn,
-                    line,
-                });
+    fn watch_upgrade(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
+        match self.upgrade_watch.note(self.game.part(), &self.applied) {
+            Some(Finding::Ends(state, why)) => self.end_watch(now_ms, state, why),
+            Some(Finding::Failed) => {
+                self.throttle(now_ms, Self::ROLLBACK_WITHIN);
+                out.push(RoomEffect::RollBack);
             }
-            out.push(RoomEffect::Log { level, line });
-        }
-        if let count @ 1.. = self.counts.log_dropped - dropped_before {
-            let example = format!(
-                "the match logs more than {} lines a second",
-                log_limit::LINES_PER_SECOND
-            );
-            let occurrence = Occurrence::new(TroubleKind::LogDropped, example);
-            out.push(RoomEffect::Trouble(Box::new(Occurrence { count, ..occurrence })));
+            None => {}
         }
     }
 
-    /// A call of the match logic was cut off. The match was restored to its state before the call, or is over.
-    fn note_failure(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        self.incidents.note(self.game.part().start(), &self.applied);
-        self.explain_end();
-        if let Some(incident) = self.incidents.last() {
-            out.push(RoomEffect::Failure(Box::new(incident.clone())));
+    /// Ends the watch after an upgrade, and with it the rest of a match that has waited for its rollback.
+    pub(super) fn end_watch(&mut self, now_ms: u64, state: UpgradeState, why: Option<String>) {
+        if self.upgrade_watch.has_failed() {
+            self.throttled_until_ms = now_ms;
         }
-        // `rookery dev` allows more, so that the match is still there when its author has mended it.
-        let usual = Limits::default().traps_max;
-        if self.applied.given_up.is_none() && self.game.part().recent_traps() == usual as usize {
-            let line = format!(
-                "{usual} calls have failed within a minute: on a node with default settings that ends the match"
-            );
-            let level = LogLevel::Warn;
-            out.extend(
-                self.log_limiter
-                    .allow(now_ms, level)
-                    .map(|_| RoomEffect::Log { level, line }),
-            );
+        if self.upgrade_watch.end(state, why) {
+            self.copying.mark_changed();
         }
     }
 
-    /// Has an effect performed. Mail is sent by the room's own rules. Effects of `load` wait for the release: they come
+    /// Charges the last event to its player, if its call failed. Returns whether the failure is to be taken off the match's own count.
+    fn assign_blame(&mut self, now_ms: u64, leaver: Option<PlayerId>, out: &mut Vec<RoomEffect>) -> bool {
+        let upgrade = self.upgrade_watch.last().map(|last| &last.state);
+        let Some(charge) = self.blame.assign(now_ms, &self.game, &self.applied, leaver, upgrade) else {
+            return false;
+        };
+        if let Some(Penalty { kick, line }) = charge.penalty {
+            self.counts.players_removed += u64::from(kick.is_some());
+            self.counts.players_slowed += u64::from(kick.is_none());
+            self.follow_ups.extend(kick);
+            self.log.warn(now_ms, line, out);
+        }
+        charge.is_excused
+    }
+
+    /// Amends a failed call. The caller still gets the results of that call.
+    fn amend_failure(&mut self, now_ms: u64, amendment: Amendment, out: &mut Vec<RoomEffect>) {
+        let failed = std::mem::take(&mut self.applied);
+        self.apply(now_ms, Event::Amend(Box::new(amendment)), out);
+        self.applied = failed;
+    }
+
+    /// Has an effect performed. Mail is sent by the room's own rules. Effects of `load` wait until the room opens: they come
     /// after those of the saved outbox, and the row may not have this room's epoch yet.
     pub(super) fn dispatch(&mut self, id: EffectId, effect: Effect, out: &mut Vec<RoomEffect>) {
         if effect.is_mail() {
-            self.resolve_target(id, &effect, out);
-        } else if self.resumption.is_none() {
+            let addressed = self.mail.resolve_target(self.game.part(), id, &effect, out);
+            self.follow_ups.extend(addressed);
+        } else if !self.life.is_resuming() {
             out.push(RoomEffect::Perform { id, effect });
         }
     }
 
-    pub(super) fn finish(&mut self, now_ms: u64, match_end: MatchEnd, out: &mut Vec<RoomEffect>) {
-        if self.match_end.is_some() {
+    /// Makes the last call of a match whose last event has ended it. Returns the end, with the outcome that the call may have
+    /// given it. A failure of the call changes nothing of the end.
+    fn call_last(
+        &mut self,
+        now_ms: u64,
+        ending: Option<Ending>,
+        match_end: MatchEnd,
+        out: &mut Vec<RoomEffect>,
+    ) -> MatchEnd {
+        let reason = match (&self.applied.given_up, ending) {
+            (Some(given_up), _) if self.game.prepare_last_call(given_up) => "failed",
+            (Some(_), _) | (None, None) => return match_end,
+            (None, Some(Ending::Finished { .. })) => "finished",
+            (None, Some(Ending::Stopped(EndReason::Empty))) => "empty",
+            (None, Some(Ending::Stopped(EndReason::Operator))) => "operator",
+            (None, Some(Ending::Stopped(EndReason::Draining))) => "draining",
+        };
+        // The caller still needs the results of the event that ended the match.
+        let ended = std::mem::take(&mut self.applied);
+        let topic = Topic::MatchEnding { reason: reason.into() };
+        self.game.apply(now_ms, Event::Signal { topic }, &mut self.applied);
+        self.applied.given_up = None;
+        self.handle_results(now_ms, None, out);
+        self.applied = ended;
+        match (match_end, self.game.outcome().cloned()) {
+            (MatchEnd::Ended { .. }, Some(outcome)) => MatchEnd::Ended { outcome },
+            (match_end, _) => match_end,
+        }
+    }
+
+    pub(super) fn finish(&mut self, now_ms: u64, end: MatchEnd, out: &mut Vec<RoomEffect>) {
+        if self.life.end().is_some() {
             return;
         }
-        if let MatchEnd::Ended { .. } = match_end {
-            // The final state is saved too, so that the result of the match can be looked up. If the match logic fails
-            // here, the match has ended all the same.
-            if let Some(saving) = &mut self.saving {
-                // The caller still needs the results of the event that ended the match, so this event gets its own.
-                let mut applied = Applied::default();
-                self.game.apply(now_ms, Event::Save, &mut applied);
-                if let Some(failure) = &applied.failure {
-                    let example = format!("the last `save` failed: {}{}", failure.message, failure.frames());
-                    out.push(RoomEffect::trouble(TroubleKind::SaveFailed, example));
-                }
-                if let Some(state) = applied.saved {
-                    let event = self.game.part().event_no();
-                    saving.began(now_ms, event);
-                    let part = self.game.encode_part(IncludeRing::No);
-                    out.push(RoomEffect::Save(Box::new(SavedState { event, state, part })));
-                }
-            }
+        match end {
+            MatchEnd::Ended { .. } if self.saving.schedule().is_some() => self.save_final(now_ms, out),
+            MatchEnd::Ended { .. } => {}
+            MatchEnd::Failed { .. } => out.extend(self.game.capture().map(Box::new).map(RoomEffect::Keep)),
         }
-        if matches!(match_end, MatchEnd::Failed { .. })
-            && let Ok(taken) = self.game.capture()
-        {
-            out.push(RoomEffect::Keep(Box::new(taken)));
+        if (self.life).finish(now_ms, end, self.game.part(), self.config.store_distance_ms) {
+            self.tell_end();
         }
-        if self.phase == Phase::Running {
-            self.phase = Phase::Over { since_ms: now_ms };
-        }
-        self.match_end = Some(match_end);
-        self.hold_or_tell_end(now_ms);
-        self.is_changed = true;
+        self.copying.mark_changed();
     }
 
-    /// Has the end written, once the match is released and its last mail has arrived. As long as the row is live, a backup
-    /// would deliver that mail if this node died.
-    pub(super) fn report_end(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        if let Some(due_ms) = self.end_due_ms()
-            && now_ms >= due_ms
-            && let Some(match_end) = &self.match_end
-        {
-            self.is_end_reported = true;
-            out.push(RoomEffect::Over(match_end.clone()));
+    /// Saves the state in which the match has ended. If the match logic fails here, the match has ended all the same.
+    fn save_final(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
+        // The caller still needs the results of the event that ended the match, so this event gets its own.
+        let mut applied = Applied::default();
+        self.game.apply(now_ms, Event::Save, &mut applied);
+        if let Some(failure) = &applied.failure {
+            let example = format!("the last `save` failed: {}{}", failure.message, failure.frames());
+            out.push(RoomEffect::trouble(TroubleKind::SaveFailed, example));
+        }
+        if let Some(state) = applied.saved {
+            self.saving.store_final(now_ms, &mut self.game, state, out);
         }
     }
 
-    /// When the end is reported at the latest; none if the match is not over, or its end is reported.
-    pub(super) fn end_due_ms(&self) -> Option<u64> {
-        match self.phase {
-            Phase::Over { since_ms } if !self.is_end_reported => {
-                let has_mail = self.game.part().outbox().values().any(Effect::is_mail);
-                // The target of a match that was not parked is likely to be parked, and the node cannot wait.
-                Some(if has_mail && self.stop_reason != super::NOT_PARKED {
-                    since_ms + MAIL_BEFORE_END_MS
-                } else {
-                    0
-                })
-            }
-            Phase::Starting | Phase::Running | Phase::Over { .. } => None,
-        }
+    /// The store has answered the end and its commits.
+    pub(crate) fn confirm_end(&mut self, commits: Option<LastCommits>) {
+        self.life.confirm_commits(commits);
+        self.tell_end();
     }
 
-    fn note_emptiness(&mut self, now_ms: u64) {
-        if self.game.part().human_count() > 0 {
-            self.empty_since_ms = None;
-        } else {
-            self.empty_since_ms.get_or_insert(now_ms);
+    /// Tells the players of an end that was held back, if there is one.
+    pub fn tell_end(&mut self) {
+        if let Some(over) = self.life.take_held_end() {
+            self.streams.finish(self.game.part(), &over);
         }
     }
 
     /// Whether the last event has caused follow-up events that wait: they come before any other event.
     pub fn is_busy(&self) -> bool {
-        self.phase != Phase::Starting && !self.follow_ups.is_empty()
+        self.life.is_open() && !self.follow_ups.is_empty()
     }
 
     /// Whether the match is throttled, because a call that was cut off took too much of the thread's time. Its events
     /// may wait until that is over.
     pub fn is_throttled(&self, now_ms: u64) -> bool {
-        self.phase == Phase::Running && now_ms < self.throttled_until_ms
+        self.life.is_running() && now_ms < self.throttled_until_ms
     }
 
     /// Throttles the match for at least this long.
@@ -375,7 +363,7 @@ impl Room {
         };
         // A match that is over still sends its last mail, and gets the answers.
         let outlives_it = matches!(event, Event::Addressed { .. } | Event::Answer { effect: Some(_), .. });
-        if self.match_end.is_none() || outlives_it {
+        if self.life.end().is_none() || outlives_it {
             self.apply(now_ms, event, out);
         }
         true

@@ -1,76 +1,96 @@
-//! The room's part in an audience: it feeds the broadcast, and tells the match how many watch. Gateways decide who may. Pure.
+//! The watchers of a match who have no seat: the broadcast to their gateways, and their number as the match logic knows it.
+//!
+//! Pure. Invariant: the owner knows no single watcher, only the gateways that have some and how many. Gateways decide who may watch.
 
 #![deny(clippy::disallowed_methods)]
-
-pub(super) mod state;
 
 use rookery_protocol::NodeLife;
 use rookery_protocol::peer::DownFrame;
 use rookery_protocol::peer::audience::{Beat, Subscription};
-use rookery_runtime::matches::event::{Event, Topic};
+use rookery_runtime::matches::broadcast::Broadcast;
+use rookery_runtime::matches::machine::{Applied, Match};
 
-use super::{Room, RoomEffect};
+use super::effect::MatchEnd;
 
+/// The least time between two signals of the number of watchers.
 const TOLD_EVERY_MS: u64 = 2_000;
 
-impl Room {
-    /// The room is new, or its match has another version.
-    pub(super) fn follow_audience(&mut self) {
-        let (module, part) = (self.game.module(), self.game.part());
-        if module.has_watch_gate() || self.audience.is_some() {
-            let audience = self.audience.get_or_insert_default();
-            audience.broadcast.set_delay(module.manifest().watch_delay_ms());
-            audience.told = (part.event_no() == 0).then_some(0);
-            audience.quiet_until_ms = part.now_ms() + TOLD_EVERY_MS;
+/// The audience of one match. It takes no memory until the module has the gate `watch`, or a gateway subscribes.
+#[derive(Default)]
+pub(super) struct Audience(Option<Box<Watchers>>);
+
+#[derive(Default)]
+struct Watchers {
+    broadcast: Broadcast,
+    /// The number that the match knows; none if another owner or version was told last.
+    told: Option<u32>,
+    quiet_until_ms: u64,
+}
+
+impl Audience {
+    /// Follows the module of a match that is new here, or has another version.
+    pub(super) fn follow(&mut self, game: &Match) {
+        let (module, part) = (game.module(), game.part());
+        if module.has_watch_gate() || self.0.is_some() {
+            let watchers = self.0.get_or_insert_default();
+            watchers.broadcast.set_delay(module.manifest().watch_delay_ms());
+            watchers.told = (part.event_no() == 0).then_some(0);
+            watchers.quiet_until_ms = part.now_ms() + TOLD_EVERY_MS;
         }
     }
 
-    pub(super) fn subscribe(&mut self, now_ms: u64, from: &NodeLife, asked: Subscription) {
-        let broadcast = &mut self.audience.get_or_insert_default().broadcast;
+    pub(super) fn subscribe(&mut self, now_ms: u64, game: &Match, from: &NodeLife, asked: Subscription) {
+        let broadcast = &mut self.0.get_or_insert_default().broadcast;
         // The newest version's gate also opens a match whose own version has none.
-        broadcast.set_delay(self.game.module().manifest().watch_delay_ms());
-        broadcast.subscribe(now_ms, from, asked, || self.game.part().scene());
+        broadcast.set_delay(game.module().manifest().watch_delay_ms());
+        broadcast.subscribe(now_ms, from, asked, || game.part().scene());
     }
 
-    pub(super) fn broadcast_event(&mut self) {
-        if let Some(audience) = self.audience.as_mut().filter(|audience| audience.broadcast.is_on())
-            && self.match_end.is_none()
-            && let Some(beat) = self.game.part().beat(&self.applied)
+    /// Adds an event to the broadcast, if there is one.
+    pub(super) fn note(&mut self, game: &Match, applied: &Applied) {
+        if let Some(watchers) = self.0.as_mut().filter(|watchers| watchers.broadcast.is_on())
+            && let Some(beat) = game.part().beat(applied)
         {
-            audience.broadcast.note(beat, || self.game.part().scene());
+            watchers.broadcast.note(beat, || game.part().scene());
         }
     }
 
-    pub(super) fn flush_audience(&mut self, send: impl FnMut(&NodeLife, DownFrame)) {
-        let Some(audience) = &mut self.audience else { return };
-        let part = self.game.part();
-        if let Some(end) = &self.match_end {
-            audience.broadcast.finish(Beat::end(part.now_ms(), end.over()));
+    /// Passes the frames that are due to `send`.
+    pub(super) fn flush(
+        &mut self,
+        game: &Match,
+        epoch: u64,
+        end: Option<&MatchEnd>,
+        send: impl FnMut(&NodeLife, DownFrame),
+    ) {
+        let Some(watchers) = &mut self.0 else { return };
+        let part = game.part();
+        if let Some(end) = end {
+            watchers.broadcast.finish(Beat::end(part.now_ms(), end.over()));
         }
-        let roster = || part.roster(self.game.module().manifest().comes_back());
-        (audience.broadcast).flush((part.start().match_id, self.config.epoch), roster, send);
+        let roster = || part.roster(game.module().manifest().comes_back());
+        (watchers.broadcast).flush((part.start().match_id, epoch), roster, send);
     }
 
-    pub(super) fn audience_due_ms(&self) -> Option<u64> {
-        let audience = self.audience.as_ref()?;
-        let telling_ms = self.untold_watchers().map(|_| audience.quiet_until_ms);
-        telling_ms.into_iter().chain(audience.broadcast.next_wake_ms()).min()
+    pub(super) fn due_ms(&self, game: &Match) -> Option<u64> {
+        let watchers = self.0.as_ref()?;
+        let telling_ms = watchers.untold(game).map(|_| watchers.quiet_until_ms);
+        telling_ms.into_iter().chain(watchers.broadcast.next_wake_ms()).min()
     }
 
-    pub(super) fn wake_audience(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        let untold = self.untold_watchers();
-        let Some(audience) = &mut self.audience else { return };
-        audience.broadcast.wake(now_ms);
-        if let Some(watchers) = untold.filter(|_| now_ms >= audience.quiet_until_ms) {
-            (audience.told, audience.quiet_until_ms) = (untold, now_ms + TOLD_EVERY_MS);
-            let topic = Topic::Audience { watchers };
-            self.external_event(now_ms, Event::Signal { topic }, out);
-        }
+    /// Does what is due. Returns the number of watchers if the match logic is to be told of it now.
+    pub(super) fn wake(&mut self, now_ms: u64, game: &Match) -> Option<u32> {
+        let watchers = self.0.as_mut()?;
+        let untold = watchers.untold(game);
+        watchers.broadcast.wake(now_ms);
+        let count = untold.filter(|_| now_ms >= watchers.quiet_until_ms)?;
+        (watchers.told, watchers.quiet_until_ms) = (Some(count), now_ms + TOLD_EVERY_MS);
+        Some(count)
     }
+}
 
-    fn untold_watchers(&self) -> Option<u32> {
-        let audience = self.audience.as_ref()?;
-        let listens = || self.game.module().has_watch_gate() && !self.has_copy_before_0_4;
-        Some(audience.broadcast.watchers()).filter(|watchers| audience.told != Some(*watchers) && listens())
+impl Watchers {
+    fn untold(&self, game: &Match) -> Option<u32> {
+        Some(self.broadcast.watchers()).filter(|count| self.told != Some(*count) && game.module().has_watch_gate())
     }
 }

@@ -1,8 +1,7 @@
 //! Who pays for a failed call. The player who caused it does, by a pause or with their seat, unless everybody's calls fail.
 //!
-//! Pure, as the room is. The debts are no part of the match: they only decide on further events, and a next owner or version begins without
-//! them. Invariants: one player's failures do not end a match that has another player; nobody is removed while an upgrade may be at fault.
-//! A copy on a node of 0.3.0 counts every failure, so with such a copy only the pauses protect the match.
+//! Pure. The debts are no part of the match: they only decide on further events, and a next owner or version begins without them.
+//! Invariants: one player's failures do not end a match that has another player; nobody is removed while an upgrade may be at fault.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -13,12 +12,13 @@ use rookery_protocol::client::Role;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::UpgradeState;
 use rookery_protocol::{PlayerId, Seat};
-use rookery_runtime::matches::event::{Amendment, Event};
+use rookery_runtime::matches::event::Event;
+use rookery_runtime::matches::machine::{Applied, Match};
 
 use self::causes::Causes;
 pub(super) use self::causes::actor_of;
 use self::debts::{Debt, Debts};
-use super::{INPUT_SLOWED, Room, RoomEffect};
+use super::inputs::INPUT_SLOWED;
 
 /// The reason with which a player is removed.
 const REMOVED: &str = "failing_inputs";
@@ -29,21 +29,37 @@ pub(super) struct Blame {
     debts: Debts,
 }
 
-impl Room {
-    /// Charges the last event to its player, if its call failed. Returns whether the failure is to be taken off the match's own count.
-    pub(super) fn assign_blame(&mut self, now_ms: u64, leaver: Option<PlayerId>, out: &mut Vec<RoomEffect>) -> bool {
-        let (applied, part) = (&self.applied, self.game.part());
-        let Some(player) = (self.blame.causes.note(applied, part, leaver)).filter(|_| self.game.is_running()) else {
-            return false;
-        };
+/// A failed call that was charged to a player.
+pub(super) struct Charge {
+    /// The failure is to be taken off the match's own count.
+    pub(super) is_excused: bool,
+    pub(super) penalty: Option<Penalty>,
+}
+
+/// A player is slowed down, or removed by the event `kick`.
+pub(super) struct Penalty {
+    pub(super) kick: Option<Event>,
+    /// For the match's log.
+    pub(super) line: String,
+}
+
+impl Blame {
+    /// Notes an event, and charges it to its player if its call failed. `leaver` is the player whose seat it has freed.
+    pub(super) fn assign(
+        &mut self,
+        now_ms: u64,
+        game: &Match,
+        applied: &Applied,
+        leaver: Option<PlayerId>,
+        upgrade: Option<&UpgradeState>,
+    ) -> Option<Charge> {
+        let part = game.part();
+        let player = self.causes.note(applied, part, leaver).filter(|_| game.is_running())?;
         // A pause would keep from the watch the failures that it counts.
-        if matches!(self.upgrade_state(), Some(UpgradeState::Watched)) {
-            return false;
+        if matches!(upgrade, Some(UpgradeState::Watched)) {
+            return None;
         }
-        let traps_max = part.start().limits.traps_max;
-        let Some(debt) = self.blame.debts.charge(now_ms, player, applied.cost, traps_max) else {
-            return false;
-        };
+        let debt = (self.debts).charge(now_ms, player, applied.cost, part.start().limits.traps_max)?;
         let (event, failures) = (&applied.record.event, debt.failures);
         debt.is_for_connecting |= matches!(
             event,
@@ -51,52 +67,37 @@ impl Room {
         );
         // An answer with an error may be the database's fault.
         let is_of_input = event.input().is_some() || matches!(event, Event::Answer { outcome: Ok(_), .. });
-        if let Some(pause_ms) = self.slowed_for_ms(now_ms, player) {
+        let is_removable = is_of_input && failures > 1 && !matches!(upgrade, Some(UpgradeState::Stuck));
+        let penalty = self.slowed_for_ms(now_ms, game, player).map(|pause_ms| {
             let seat = part.seat_of(player);
-            let penalty = match seat.filter(|_| is_of_input && failures > 1 && self.may_remove(now_ms, player)) {
+            let (kick, what) = match seat.filter(|_| is_removable && self.may_remove(now_ms, game, player)) {
                 Some(seat) => {
+                    self.debts.shut_out(now_ms, player);
                     let reason = REMOVED.into();
-                    self.follow_ups.push_back(Event::Kick { seat, reason });
-                    self.blame.debts.shut_out(now_ms, player);
-                    self.counts.players_removed += 1;
-                    "is removed".to_owned()
+                    (Some(Event::Kick { seat, reason }), "is removed".to_owned())
                 }
-                None => {
-                    self.counts.players_slowed += 1;
-                    format!("is slowed down for {pause_ms} ms")
-                }
+                None => (None, format!("is slowed down for {pause_ms} ms")),
             };
             let who = seat.map_or("a player without a seat".to_owned(), |seat| format!("seat {seat}"));
-            self.warn(
-                now_ms,
-                format!("{who} {penalty}: {failures} of their calls have failed"),
-                out,
-            );
-        }
-        !self.has_copy_before_0_4 && !self.is_like_everybody(now_ms, player, |_| true)
-    }
-
-    pub(super) fn excuse_failure(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        let amendment = Amendment {
-            excuses_failure: true,
-            ..Amendment::default()
-        };
-        self.amend_failure(now_ms, amendment, out);
+            let line = format!("{who} {what}: {failures} of their calls have failed");
+            Penalty { kick, line }
+        });
+        let is_excused = !self.is_like_everybody(now_ms, game, player, |_| true);
+        Some(Charge { is_excused, penalty })
     }
 
     /// Whether the match logic gets no inputs of this seat for now.
-    pub(super) fn is_slowed(&self, now_ms: u64, seat: Seat) -> bool {
-        !self.blame.debts.is_empty()
-            && (self.game.part().seat(seat))
-                .and_then(|seated| self.slowed_for_ms(now_ms, seated.player?))
+    pub(super) fn is_slowed(&self, now_ms: u64, game: &Match, seat: Seat) -> bool {
+        !self.debts.is_empty()
+            && (game.part().seat(seat))
+                .and_then(|seated| self.slowed_for_ms(now_ms, game, seated.player?))
                 .is_some()
     }
 
     /// The refusal of a join whose player has to wait. Bad inputs alone keep nobody from the seat that they have.
-    pub(super) fn slowed_join(&self, now_ms: u64, player: PlayerId) -> Option<Refusal> {
-        let pause_ms = self.slowed_for_ms(now_ms, player)?;
-        let waits =
-            self.blame.debts.of(now_ms, player)?.is_for_connecting || self.game.part().seat_of(player).is_none();
+    pub(super) fn slowed_join(&self, now_ms: u64, game: &Match, player: PlayerId) -> Option<Refusal> {
+        let pause_ms = self.slowed_for_ms(now_ms, game, player)?;
+        let waits = self.debts.of(now_ms, player)?.is_for_connecting || game.part().seat_of(player).is_none();
         let message = "the match logic has failed too often on this player's joins or inputs";
         waits.then(|| {
             Refusal::new(ErrorCode::RateLimited, message)
@@ -105,14 +106,14 @@ impl Room {
         })
     }
 
-    fn slowed_for_ms(&self, now_ms: u64, player: PlayerId) -> Option<u64> {
-        let pause_ms = self.blame.debts.of(now_ms, player)?.pause_ms(now_ms);
-        (pause_ms > 0 && !self.is_like_everybody(now_ms, player, |debt| debt.was_slowed)).then_some(pause_ms)
+    fn slowed_for_ms(&self, now_ms: u64, game: &Match, player: PlayerId) -> Option<u64> {
+        let pause_ms = self.debts.of(now_ms, player)?.pause_ms(now_ms);
+        (pause_ms > 0 && !self.is_like_everybody(now_ms, game, player, |debt| debt.was_slowed)).then_some(pause_ms)
     }
 
     /// Whether this player has a seat, and all other players have such a debt. One who plays alone must also have the match to themselves.
-    fn is_like_everybody(&self, now_ms: u64, player: PlayerId, is_such: impl Fn(&Debt) -> bool) -> bool {
-        let (part, manifest) = (self.game.part(), self.game.module().manifest());
+    fn is_like_everybody(&self, now_ms: u64, game: &Match, player: PlayerId, is_such: impl Fn(&Debt) -> bool) -> bool {
+        let (part, manifest) = (game.part(), game.module().manifest());
         let playing = part.seats().filter(|(_, seated)| seated.role == Role::Player);
         let mut others = (playing.filter_map(|(_, seated)| seated.player))
             .chain(part.reservations().iter().map(|invitee| invitee.player))
@@ -123,21 +124,15 @@ impl Room {
             || manifest.comes_back() && !part.lapsed().is_empty();
         part.seat_of(player).is_some()
             && (others.peek().is_some() || !is_shared)
-            && others.all(|other| self.blame.debts.of(now_ms, other).is_some_and(&is_such))
+            && others.all(|other| self.debts.of(now_ms, other).is_some_and(&is_such))
     }
 
-    /// Whether the manifest asks for it, and neither a failed rollback nor the failures of the other connected players point to the module.
-    fn may_remove(&self, now_ms: u64, player: PlayerId) -> bool {
-        let (failing, healthy): (Vec<_>, Vec<_>) = (self.game.part().seats())
+    /// Whether the manifest asks for it, and the failures of the other connected players do not point to the module.
+    fn may_remove(&self, now_ms: u64, game: &Match, player: PlayerId) -> bool {
+        let (failing, healthy): (Vec<_>, Vec<_>) = (game.part().seats())
             .filter(|(_, seated)| seated.role == Role::Player && seated.away_since_ms.is_none())
             .filter_map(|(_, seated)| seated.player.filter(|other| *other != player))
-            .partition(|other| self.blame.debts.of(now_ms, *other).is_some());
-        self.game.module().manifest().removes_failing_players()
-            && !matches!(self.upgrade_state(), Some(UpgradeState::Stuck))
-            && failing.len() < healthy.len()
-    }
-
-    fn upgrade_state(&self) -> Option<&UpgradeState> {
-        self.upgraded.as_ref().map(|upgraded| &upgraded.last.state)
+            .partition(|other| self.debts.of(now_ms, *other).is_some());
+        game.module().manifest().removes_failing_players() && failing.len() < healthy.len()
     }
 }

@@ -1,223 +1,188 @@
-//! The messages of gateways: players who join and leave, connections that break and come back, and how a gateway catches up
-//! on what it missed. Their inputs are in `inputs`.
+//! The messages of gateways: players who join, send inputs and leave, connections that break and come back, and gateways that catch up.
 //!
-//! Pure, as the room is. Invariants: only the connection that took the seat last may act for it (`claims`); a message that a
-//! gateway resends is answered again, but applied once.
+//! Pure, as the room is. Invariants: only the connection that took a seat last may act for it; a message that a gateway resends is
+//! answered again, but applied once. If the room has given a gateway's seats up and the gateway reports them (`Here`), their players are
+//! seated again, and each gets `match.reset`.
 
-mod claims;
+#![deny(clippy::disallowed_methods)]
 
-use std::cmp::Ordering;
+use std::time::Duration;
 
-use rookery_protocol::client::{JoinRole, LeaveReason, Payload, Role};
+use bytes::Bytes;
+use rookery_protocol::client::{JoinRole, LeaveReason, Role};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::Attachment;
-use rookery_protocol::peer::admission::{GateVerdict, aborted};
-use rookery_protocol::peer::{Item, JoinRequest, Up, UpBody, WirePayload};
+use rookery_protocol::peer::admission::GateVerdict;
+use rookery_protocol::peer::{Item, JoinRequest, Up, UpBody};
 use rookery_protocol::{NodeLife, NodeName, PlayerId, Seat, SessionId};
+use rookery_runtime::matches::event::{Event, Outcome};
+use rookery_runtime::matches::part::HostPart;
+use rookery_state::steps::StepRule;
 
-use self::claims::{Claim, Holder};
-use super::admission::refused;
-use super::inputs::input_of;
-use super::{Phase, Room, RoomEffect, mail, missed};
+use super::admission::{self, Reclaim, Seating, holds_seat, not_here, refused, refusing};
+use super::inputs::{self, Due, Input, Reply, input_of};
+use super::streams::missed;
+use super::{Room, RoomEffect, reservations};
 use crate::stream::Stream;
-use rookery_runtime::matches::event::{Event, Topic};
-use rookery_runtime::matches::part::Admission;
-
-/// Streams of one match at once: one for each node of the cluster, and some that are ending.
-pub(super) const STREAMS_MAX: usize = 1_024;
 
 /// The answer to a client that comes back may not reach it: its session has given up waiting, or its new socket breaks too.
 /// For so long it can ask again for what it missed, although its seat no longer counts as away.
 const ASKS_AGAIN_WITHIN_MS: u64 = 15_000;
 
+/// An input that was wrongly taken for quiet is late by up to a tick, so ticks must be this frequent.
+const HOLDING_TICK_HZ_MIN: u32 = 20;
+
 impl Room {
     /// Handles one message of a gateway.
     pub fn up(&mut self, now_ms: u64, from: &NodeLife, up: Up, out: &mut Vec<RoomEffect>) {
-        if matches!(self.phase, Phase::Over { .. }) && !matches!(up.body, UpBody::Watch(_)) {
-            let following = match &up.body {
-                UpBody::Join(request) if request.is_following => Some(request.clone()),
-                _ => None,
-            };
-            let req = following.as_ref().map(|request| request.req);
-            if following.is_some_and(|request| self.follow(now_ms, from, up.stream, *request, out)) {
-                return;
-            }
-            self.up_after_the_end(from, &up);
-            if let Some(req) = req {
-                // The sender waits for this answer. The end of the match is not enough: the player may have moved on
-                // before it.
-                let refusal = not_here();
-                self.send_item(from, up.stream, Item::Refused { req, refusal });
-            }
-            return;
+        if self.life.is_over() && !matches!(up.body, UpBody::Watch(_)) {
+            return self.up_after_the_end(now_ms, from, &up, out);
         }
+        let number = up.stream;
         match up.body {
-            UpBody::Join(request) => {
-                self.leave_before_join(now_ms, request.player, out);
-                self.join(now_ms, from, up.stream, *request, out);
-            }
-            UpBody::Leave { req, seat, attachment } => self.leave(now_ms, from, up.stream, req, seat, attachment, out),
-            UpBody::Input { .. } | UpBody::FrameInput { .. } => {
-                if let Some(input) = input_of(&up.body) {
-                    self.input(now_ms, from, up.stream, input, out);
+            UpBody::Join(request) => self.join(now_ms, from, number, *request, out),
+            UpBody::Leave { req, seat, attachment } => {
+                if self.inputs.leave_later(seat, attachment, req) {
+                    return;
                 }
-            }
-            UpBody::Detach { req, seat, attachment } => {
-                self.detach(now_ms, seat, attachment, out);
-                if let Some(stream) = self.stream_mut(from, up.stream) {
+                if holds_seat(self.game.part(), seat, attachment) {
+                    self.leave(now_ms, seat, out);
+                }
+                // If the first answer was lost the request comes again. The seat is free by then, which is what was asked for.
+                if let Some(stream) = self.streams.find_mut(from, number) {
                     stream.item(Item::Left { req, seat });
                 }
             }
-            UpBody::Here { seats, players } => self.reclaim_seats(now_ms, from, up.stream, &seats, &players, out),
-            UpBody::Watch(asked) => self.subscribe(now_ms, from, asked),
-            UpBody::Resume { last } => self.resume(now_ms, from, up.stream, last, out),
-            UpBody::Confirm { last } => {
-                if let Some(stream) = self.stream_mut(from, up.stream) {
-                    stream.confirm(last);
+            UpBody::Input { .. } | UpBody::FrameInput { .. } => {
+                if let Some(input) = input_of(&up.body)
+                    && let Some(index) =
+                        (self.inputs).check_order(self.game.part(), (from, number), &input, &mut self.streams)
+                    && let Some(input) = self.pace(now_ms, input, out)
+                {
+                    self.apply_input(now_ms, Some(index), input, out);
                 }
-                if now_ms >= self.keeps_outputs_until_ms {
-                    let received = self.streams.iter().filter_map(Stream::received).min();
-                    self.game.confirm_outputs(received.unwrap_or(0));
+            }
+            UpBody::Detach { req, seat, attachment } => {
+                if holds_seat(self.game.part(), seat, attachment) {
+                    self.streams.iter_mut().for_each(|stream| stream.remove(seat));
+                    self.mark_away(now_ms, seat, out);
+                }
+                if let Some(stream) = self.streams.find_mut(from, number) {
+                    stream.item(Item::Left { req, seat });
+                }
+            }
+            UpBody::Here { seats, players } => self.reclaim_seats(now_ms, from, number, &seats, &players, out),
+            UpBody::Watch(asked) => self.audience.subscribe(now_ms, &self.game, from, asked),
+            UpBody::Resume { last } => {
+                if let Some(index) = self.streams.find(from, number) {
+                    self.catch_up(now_ms, index, last, out);
+                }
+            }
+            UpBody::Confirm { last } => {
+                if let Some(received) = self.streams.confirm(now_ms, from, number, last) {
+                    self.game.confirm_outputs(received);
                 }
             }
         }
     }
 
-    /// Sends the end of the match again to a gateway that missed it.
-    fn up_after_the_end(&mut self, from: &NodeLife, up: &Up) {
-        let Some(over) = self.told_end() else {
-            return;
-        };
-        if let UpBody::Confirm { last } = up.body {
-            if let Some(stream) = self.stream_mut(from, up.stream) {
-                stream.confirm(last);
+    /// Sends the end of the match again to a gateway that missed it, and tells connections where their players went.
+    fn up_after_the_end(&mut self, now_ms: u64, from: &NodeLife, up: &Up, out: &mut Vec<RoomEffect>) {
+        let following = match &up.body {
+            UpBody::Confirm { last } => {
+                self.streams.confirm(now_ms, from, up.stream, *last);
+                return;
             }
+            UpBody::Join(request) if request.is_following => Some(&**request),
+            _ => None,
+        };
+        if following.is_some_and(|request| self.follow(now_ms, from, up.stream, request.clone(), out)) {
             return;
         }
-        let stream = match self.stream_index(from, up.stream) {
-            Some(index) => index,
-            None => match self.open_stream(from, up.stream) {
-                Some(index) => index,
-                None => return,
-            },
+        let Some(index) = self.streams.open(from, up.stream) else {
+            return;
         };
         if let UpBody::Resume { last } = up.body {
-            self.serve_or_reset(stream, last);
+            self.serve_or_reset(index, last);
         }
-        if self.end_held_until_ms.is_none() {
-            let end_seq = self.game.part().last_seq() + 1;
-            self.streams[stream].finish(over, end_seq);
+        self.repeat_end(index);
+        if let Some(request) = following {
+            // The sender waits for this answer. The end of the match is not enough: the player may have moved on before it.
+            self.streams[index].item(refusing(request, not_here()));
+        }
+    }
+
+    fn repeat_end(&mut self, index: usize) {
+        if let Some(over) = self.life.told_end() {
+            self.streams[index].finish(over, self.game.part().last_seq() + 1);
         }
     }
 
     fn join(&mut self, now_ms: u64, from: &NodeLife, number: u64, request: JoinRequest, out: &mut Vec<RoomEffect>) {
-        let Some(index) = self.open_stream(from, number) else {
+        // A player who has left and joins again gets a new seat, although the leave still waited behind inputs.
+        if let Some(leave) = (self.game.part().seat_of(request.player)).and_then(|seat| self.inputs.take_leave(seat)) {
+            self.apply_due(now_ms, leave, out);
+            self.run_follow_ups(now_ms, out);
+        }
+        let Some(index) = self.streams.open(from, number) else {
             return;
         };
-        let refuse = |room: &mut Self, refusal: Refusal| {
-            room.streams[index].item(Item::Refused {
-                req: request.req,
-                refusal,
-            });
-        };
-        if self.head.synced && !request.syncs {
-            let message = "the match has synced state, which your node is too old to serve: connect to another one";
-            return refuse(self, Refusal::new(ErrorCode::Unavailable, message));
-        }
         if request.is_following {
             let req = request.req;
             if !self.follow(now_ms, from, number, request, out) {
-                self.streams[index].item(Item::Refused {
-                    req,
-                    refusal: not_here(),
-                });
+                let refusal = not_here();
+                self.streams[index].item(Item::Refused { req, refusal });
             }
             return;
         }
-        if let Some(refusal) = self.slowed_join(now_ms, request.player) {
-            return refuse(self, refusal);
+        let stream = &mut self.streams[index];
+        if let Some(refusal) = self.blame.slowed_join(now_ms, &self.game, request.player) {
+            return stream.item(refusing(&request, refusal));
         }
         if let Some(GateVerdict::Refused { reason }) = &request.gate {
-            refuse(self, refused(reason.clone()));
-            return self.withdraw_refused(now_ms, &request, out);
-        }
-        if self.game.part().transfer_of(request.player).is_some() {
-            // If the player were admitted now, they would be in two matches.
-            let refusal = Refusal::new(ErrorCode::Unavailable, "the player is on the way to another match");
-            return refuse(self, refusal.with("retry_ms", mail::RESEND_AFTER_MS));
-        }
-        let codec = self.head.codec;
-        let decode = |ctx: WirePayload| {
-            let decoded = Payload::from(ctx).into_bytes(codec);
-            decoded.map_err(|error| Refusal::new(ErrorCode::BadMessage, format!("ctx: {error}")))
-        };
-        if let Err(refusal) = decode(request.ctx.clone()) {
-            return refuse(self, refusal);
-        }
-        let role = match request.role {
-            JoinRole::Player => Role::Player,
-            JoinRole::Spectator => Role::Spectator,
-        };
-        let admission = self.admit(request.player, role);
-        let is_answered =
-            matches!(admission, Admission::Seated { seat } if self.streams[index].has_join(seat, request.req));
-        if !is_answered && request.terms.as_ref().is_some_and(|terms| terms.is_aborted) {
-            return refuse(self, aborted());
-        }
-        let keeps_seat = request.returning.is_some_and(|returning| returning.keeps_seat);
-        if keeps_seat && !matches!(admission, Admission::Seated { .. }) {
-            return refuse(self, not_here());
-        }
-        match admission {
-            Admission::Seated { seat } => self.rejoin(now_ms, index, seat, request, out),
-            _ if self.is_starting() => self.await_start(index, &request),
-            Admission::Full => refuse(self, Refusal::new(ErrorCode::MatchFull, "no seat is free")),
-            Admission::Closed => refuse(
-                self,
-                Refusal::new(ErrorCode::MatchClosed, "the match takes no more players"),
-            ),
-            Admission::Free { .. }
-                if role == Role::Spectator
-                    && self.game.part().spectator_count() >= self.config.spectators_max as usize =>
-            {
-                let message = "no seat is free (matches.spectators_max): with the gate `watch`, an audience needs none";
-                refuse(self, Refusal::new(ErrorCode::MatchFull, message));
+            stream.item(refusing(&request, refused(reason.clone())));
+            // The match does not wait for a player whom it has invited, and its gate has refused.
+            if request.role == JoinRole::Player && reservations::is_invited(self.game.part(), request.player) {
+                self.withdraw_invitation(now_ms, request.player, LeaveReason::Kicked, out);
             }
-            Admission::Free { seat, .. } => {
-                let ctx = match self
-                    .pass_lock(&request)
-                    .and_then(|()| self.pass_gate(&request))
-                    .map(decode)
-                {
-                    Ok(Ok(ctx)) => ctx,
-                    Ok(Err(refusal)) => return refuse(self, refusal),
-                    Err(answer) => return self.streams[index].item(*answer),
-                };
-                let asked_ms = claims::asked_ms(now_ms, &request);
-                let occupant = self.occupant(&request, role);
-                let event = Event::Join { seat, occupant, ctx };
-                self.settle_rows(now_ms, &event, out);
-                let since = self.game.part().last_seq();
-                self.streams[index].seat(seat, role, request.req, since);
-                self.streams[index].set_asked(seat, asked_ms);
-                self.game.apply(now_ms, event, &mut self.applied);
-                self.dismiss_if_kicked(index, seat, &request);
-                self.handle_results(now_ms, None, out);
-                if let Some(reason) = self.applied.refused.take() {
-                    self.streams[index].remove(seat);
-                    refuse(self, refused(reason));
-                } else if self.applied.failure.is_some() {
-                    self.streams[index].remove(seat);
-                    if self.match_end.is_none() {
-                        let message = "the match logic failed on the join, which had no effect";
-                        let refusal = Refusal::new(ErrorCode::MatchInputFailed, message);
-                        let req = request.req;
-                        self.streams[index].item(Item::Refused { req, refusal });
-                    }
-                }
-                self.begin_follow_ups(now_ms, out);
+            return;
+        }
+        match self.admissions.admit(&self.game, &self.config, &request, stream) {
+            Some(Seating::Held(seat)) => self.rejoin(now_ms, index, seat, request, out),
+            Some(Seating::New { seat, role, ctx }) => self.seat(now_ms, index, (seat, role, ctx), &request, out),
+            None => {}
+        }
+    }
+
+    /// Offers a newcomer to the match logic.
+    fn seat(
+        &mut self,
+        now_ms: u64,
+        index: usize,
+        (seat, role, ctx): (Seat, Role, Bytes),
+        request: &JoinRequest,
+        out: &mut Vec<RoomEffect>,
+    ) {
+        let occupant = admission::occupant(self.game.part(), request, role);
+        let event = Event::Join { seat, occupant, ctx };
+        self.modernise(now_ms, &event, out);
+        self.streams[index].seat(seat, role, request.req, self.game.part().last_seq());
+        self.streams[index].set_asked(seat, admission::asked_ms(now_ms, request));
+        self.game.apply(now_ms, event, &mut self.applied);
+        admission::dismiss_if_kicked(&self.applied, seat, request, &mut self.streams[index]);
+        self.handle_results(now_ms, None, out);
+        let stream = &mut self.streams[index];
+        if let Some(reason) = self.applied.refused.take() {
+            stream.remove(seat);
+            stream.item(refusing(request, refused(reason)));
+        } else if self.applied.failure.is_some() {
+            stream.remove(seat);
+            if self.life.end().is_none() {
+                let message = "the match logic failed on the join, which had no effect";
+                stream.item(refusing(request, Refusal::new(ErrorCode::MatchInputFailed, message)));
             }
         }
+        self.begin_follow_ups(now_ms, out);
     }
 
     /// A player who is seated already gets the same seat, for the connection that asked last.
@@ -229,49 +194,22 @@ impl Room {
         mut request: JoinRequest,
         out: &mut Vec<RoomEffect>,
     ) {
-        let Some(current) = self.game.part().seat(seat) else {
+        let part = self.game.part();
+        let Some(takeover) = (self.admissions).claim(now_ms, part, (index, seat), &mut request, &mut self.streams)
+        else {
             return;
         };
-        if self.game.part().is_kicked(seat) {
-            let (req, refusal) = (request.req, not_here());
-            return self.streams[index].item(Item::Refused { req, refusal });
-        }
-        let role = current.role;
-        let Some(held) = current.attachment.clone() else { return };
-        if self.streams[index].has_join(seat, request.req) {
-            // The answer is in this stream already, or will come from the ring.
-            return;
-        }
-        let (stream, req) = (&self.streams[index], request.req);
-        let join = (stream.gateway().clone(), stream.number(), req);
-        let holder = Holder {
-            attachment: &held,
-            is_away: current.away_since_ms.is_some(),
-            asked_ms: self.asked_ms(seat),
-            has_won: self.overtaken_joins.contains(&join),
-        };
-        match claims::judge(now_ms, holder, &request) {
-            Claim::Granted { number } => request.attachment.number = number,
-            Claim::Contested { held } => return self.streams[index].item(Item::Contested { req, held }),
-            Claim::Replaced => {
-                self.overtaken_joins.truncate(claims::OVERTAKEN_MAX - 1);
-                self.overtaken_joins.insert(0, join);
-                let refusal = Refusal::new(ErrorCode::Forbidden, "a newer connection of this player holds the seat");
-                return self.streams[index].item(Item::Refused { req, refusal });
-            }
-        }
-        let asked_ms = claims::asked_ms(now_ms, &request);
-        self.mail.claimed(seat, request.player);
-        self.drop_waiting_inputs(seat);
-        self.unseat_from_streams(seat, &held, &request);
-        let since = self.game.part().last_seq();
-        let resumed_from = missed::resumes_from(self.game.part(), seat, &request);
+        self.transfers.claimed(seat, request.player);
+        self.inputs.drop_waiting(seat, &mut self.streams);
+        self.streams.unseat(seat, takeover.notice);
+        let resumed_from = missed::resumes_from(part, seat, &request);
         if resumed_from.is_some() {
-            self.keeps_outputs_until_ms = self.keeps_outputs_until_ms.max(now_ms + ASKS_AGAIN_WITHIN_MS);
+            self.streams.keep_outputs_until(now_ms + ASKS_AGAIN_WITHIN_MS);
         }
-        self.streams[index].seat(seat, role, request.req, since);
-        self.streams[index].set_asked(seat, asked_ms);
-        self.streams[index].set_resumed_from(seat, resumed_from);
+        let stream = &mut self.streams[index];
+        stream.seat(seat, takeover.role, request.req, part.last_seq());
+        stream.set_asked(seat, admission::asked_ms(now_ms, &request));
+        stream.set_resumed_from(seat, resumed_from);
         let attachment = request.attachment;
         let event = match resumed_from {
             Some(_) => Event::Rejoin { seat, attachment },
@@ -285,61 +223,122 @@ impl Room {
         let needs_view = resumed_from.is_some_and(|since| self.game.part().since(since).is_none());
         self.run_follow_ups(now_ms, out);
         if needs_view {
-            self.apply(now_ms, Event::Resync { seat, attach: None }, out);
+            self.resync(now_ms, seat, None, out);
+        }
+    }
+
+    /// Has the match logic send a seat its whole view. With `attach`, the answer to the seat's join is repeated too.
+    fn resync(&mut self, now_ms: u64, seat: Seat, attach: Option<Attachment>, out: &mut Vec<RoomEffect>) {
+        self.apply(now_ms, Event::Resync { seat, attach }, out);
+        self.run_follow_ups(now_ms, out);
+    }
+
+    fn leave(&mut self, now_ms: u64, seat: Seat, out: &mut Vec<RoomEffect>) {
+        let reason = LeaveReason::Left;
+        self.apply(now_ms, Event::Leave { seat, reason }, out);
+        self.begin_follow_ups(now_ms, out);
+    }
+
+    /// The pace of the match's inputs, if it has one.
+    pub fn pace_rule(&self) -> Option<&StepRule> {
+        self.inputs.pace_rule()
+    }
+
+    /// Whether inputs that only change the match show with its next tick anyway, although they have no pace.
+    pub(crate) fn may_hold_inputs(&self) -> bool {
+        self.pace_rule().is_none() && self.head.synced && self.game.part().start().tick_hz >= HOLDING_TICK_HZ_MIN
+    }
+
+    /// Takes an input as [`Room::up`] does. If it reached the match, returns whether nothing came of it before the next tick, and its cost.
+    pub(crate) fn watched_input(
+        &mut self,
+        now_ms: u64,
+        from: &NodeLife,
+        up: Up,
+        out: &mut Vec<RoomEffect>,
+    ) -> Option<(bool, Duration)> {
+        let marks = |part: &HostPart| (part.last_seq(), part.next_wake_ms(), part.posted().len());
+        let part = self.game.part();
+        let (event_no, before) = (part.event_no(), (marks(part), out.len()));
+        self.up(now_ms.max(part.now_ms()), from, up, out);
+        let part = self.game.part();
+        let is_quiet = before == (marks(part), out.len())
+            && part.event_no() == event_no + 1
+            && self.applied.record.outcome == Outcome::Applied
+            && self.life.is_running()
+            && !self.is_busy();
+        (part.event_no() > event_no).then_some((is_quiet, self.applied.cpu))
+    }
+
+    /// Puts a message into its seat's buffer, as of the time at which it arrived, if it is the seat's next paced input. This calls no
+    /// guest, and a refusal leaves with the next tick. Returns false for every other message, which is for [`Room::up`].
+    pub fn offer_step(&mut self, arrived_ms: u64, from: &NodeLife, up: &Up, out: &mut Vec<RoomEffect>) -> bool {
+        self.life.is_running()
+            && self.pace_rule().is_some()
+            && input_of(&up.body).is_some_and(|input| {
+                self.inputs.is_next(self.game.part(), &input)
+                    && self.streams.find(from, up.stream).is_some()
+                    && self.pace(arrived_ms, input, out).is_none()
+            })
+    }
+
+    /// The paced inputs that wait, as their gateways sent them.
+    pub(crate) fn waiting_inputs(&self) -> impl Iterator<Item = UpBody> {
+        self.inputs.waiting()
+    }
+
+    /// Takes an input that was parked with the match, if it is its seat's next one. Its gateway may be gone.
+    pub(super) fn parked_input(&mut self, now_ms: u64, body: &UpBody, out: &mut Vec<RoomEffect>) {
+        if self.life.is_running()
+            && let Some(input) = input_of(body).filter(|input| self.inputs.is_next(self.game.part(), input))
+            && let Some(input) = self.pace(now_ms, input, out)
+        {
+            self.apply_input(now_ms, self.streams.of_seat(input.seat), input, out);
             self.run_follow_ups(now_ms, out);
         }
     }
 
-    /// When the client of the seat's current connection asked for the seat.
-    fn asked_ms(&self, seat: Seat) -> Option<u64> {
-        self.streams.iter().find_map(|stream| stream.asked_ms(seat))
+    /// Returns the input if it is to be applied now.
+    fn pace(&mut self, now_ms: u64, input: Input, out: &mut Vec<RoomEffect>) -> Option<Input> {
+        (self.inputs).pace(now_ms, self.game.part(), input, &mut self.streams, &mut self.log, out)
     }
 
-    /// Removes a seat from the streams, because this join gets it. If another connection had it, that one is told.
-    fn unseat_from_streams(&mut self, seat: Seat, held: &Attachment, newer: &JoinRequest) {
-        let is_replaced = newer.attachment.session != held.session;
-        for stream in &mut self.streams {
-            if stream.has(seat) {
-                if is_replaced {
-                    stream.item(Item::Replaced {
-                        seat,
-                        attachment: held.number,
-                        is_resumed: claims::is_successor(newer, held),
-                    });
-                }
-                stream.remove(seat);
-            }
+    /// Applies the next input of its seat, and answers it in the stream at `index`.
+    fn apply_input(&mut self, now_ms: u64, index: Option<usize>, input: Input, out: &mut Vec<RoomEffect>) {
+        let reply = Reply::begin(&input, index, self.head.synced, &self.streams);
+        let event = match self.blame.is_slowed(now_ms, &self.game, input.seat) {
+            false => Some(inputs::event_of(now_ms, self.game.part(), input)),
+            true => inputs::skip(&input, &mut self.streams, out),
+        };
+        let Some(event) = event else { return };
+        self.apply(now_ms, event, out);
+        let reply = reply.after(&self.applied, &mut self.streams);
+        self.begin_follow_ups(now_ms, out);
+        if let Some(reply) = reply {
+            reply.acknowledge(self.game.part(), &mut self.streams);
         }
     }
 
-    #[allow(clippy::too_many_arguments)]
-    fn leave(
-        &mut self,
-        now_ms: u64,
-        from: &NodeLife,
-        number: u64,
-        req: u64,
-        seat: Seat,
-        attachment: u64,
-        out: &mut Vec<RoomEffect>,
-    ) {
-        if (self.pacing.as_mut()).is_some_and(|pacing| pacing.leave_later(seat, attachment, req)) {
+    /// Applies a paced input whose turn has come, or the leave behind a seat's last one.
+    pub(super) fn apply_due(&mut self, now_ms: u64, due: Due, out: &mut Vec<RoomEffect>) {
+        let Some(seat) = self.inputs.check_holder(self.game.part(), &due) else {
             return;
-        }
-        if self.holds_seat(seat, attachment) {
-            self.apply(
-                now_ms,
-                Event::Leave {
-                    seat,
-                    reason: LeaveReason::Left,
-                },
-                out,
-            );
-            self.begin_follow_ups(now_ms, out);
-        }
-        // If the first answer was lost the request comes again. The seat is free by then, which is what was asked for.
-        if let Some(stream) = self.stream_mut(from, number) {
-            stream.item(Item::Left { req, seat });
+        };
+        // The inputs of a player whose socket has closed still count.
+        let index = self.streams.of_seat(seat);
+        match due {
+            Due::Input { input, waited_ms } => {
+                self.counts.paced += u64::from(waited_ms.is_some());
+                self.counts.paced_wait_ms += waited_ms.unwrap_or(0);
+                self.counts.paced_missed += self.inputs.take_missed_steps();
+                self.apply_input(now_ms, index, input, out);
+            }
+            Due::Leave { req, .. } => {
+                self.leave(now_ms, seat, out);
+                if let Some(index) = index {
+                    self.streams[index].item(Item::Left { req, seat });
+                }
+            }
         }
     }
 
@@ -354,150 +353,50 @@ impl Room {
         players: &[(PlayerId, SessionId)],
         out: &mut Vec<RoomEffect>,
     ) {
-        for (index, (seat, attachment)) in seats.iter().enumerate() {
-            let is_known = self
-                .stream_index(from, number)
-                .is_some_and(|index| self.streams[index].has(*seat));
-            if is_known {
+        for (place, &(seat, attachment)) in seats.iter().enumerate() {
+            if (self.streams.find(from, number)).is_some_and(|index| self.streams[index].has(seat)) {
                 continue;
             }
-            match self.check_claim(*seat, *attachment, players.get(index), from) {
-                SeatClaim::Holds(attach) => self.reattach(now_ms, from, number, *seat, attach, out),
-                // Sent even if the gateway has its stream: the frame with this item may have been lost.
-                SeatClaim::Replaced => self.send_item(
-                    from,
-                    number,
-                    Item::Replaced {
-                        seat: *seat,
-                        attachment: *attachment,
+            let (part, has_asked) = (self.game.part(), self.streams.asked_ms(seat).is_some());
+            // The answers are sent even if the gateway has its stream: the frame with them may have been lost, or another player's join
+            // may have opened a new one.
+            match admission::judge_reclaim(part, (seat, attachment), players.get(place), from, has_asked) {
+                Reclaim::Holds(attach) => {
+                    if let (Some(index), Some(seated)) = (self.streams.open(from, number), part.seat(seat)) {
+                        self.streams[index].seat(seat, seated.role, 0, part.last_seq());
+                        self.resync(now_ms, seat, Some(attach), out);
+                    }
+                }
+                Reclaim::Replaced => {
+                    let replaced = Item::Replaced {
+                        seat,
+                        attachment,
                         is_resumed: false,
-                    },
-                ),
-                // The same: the stream may be a new one, which another player's join has opened.
-                SeatClaim::Unknown => self.send_item(
-                    from,
-                    number,
-                    Item::Gone {
-                        seat: *seat,
-                        attachment: *attachment,
-                    },
-                ),
+                    };
+                    self.streams.send(from, number, replaced);
+                }
+                Reclaim::Unknown => self.streams.send(from, number, Item::Gone { seat, attachment }),
             }
         }
-    }
-
-    /// Whether a connection that a gateway reports still holds its seat.
-    fn check_claim(
-        &self,
-        seat: Seat,
-        attachment: u64,
-        who: Option<&(PlayerId, SessionId)>,
-        from: &NodeLife,
-    ) -> SeatClaim {
-        let Some(seated) = self.game.part().seat(seat) else {
-            return SeatClaim::Unknown;
-        };
-        if who.is_some_and(|(player, _)| seated.player != Some(*player)) {
-            return SeatClaim::Unknown;
-        }
-        let Some(held) = &seated.attachment else {
-            return SeatClaim::Unknown;
-        };
-        let is_another = who.is_some_and(|(_, session)| *session != held.session);
-        match (attachment.cmp(&held.number), who) {
-            (Ordering::Less, _) => SeatClaim::Replaced,
-            // The current connection asked this room for the seat, so the previous one was replaced then.
-            _ if is_another && self.asked_ms(seat).is_some() => SeatClaim::Replaced,
-            (Ordering::Equal, _) if is_another => SeatClaim::Replaced,
-            (Ordering::Equal, _) => SeatClaim::Holds(held.clone()),
-            // The connection took the seat after the state was saved from which the match resumed.
-            (Ordering::Greater, Some((_, session))) => SeatClaim::Holds(Attachment {
-                number: attachment,
-                session: *session,
-                node: from.name.clone(),
-                generation: from.generation,
-            }),
-            (Ordering::Greater, None) => SeatClaim::Unknown,
-        }
-    }
-
-    fn reattach(
-        &mut self,
-        now_ms: u64,
-        from: &NodeLife,
-        number: u64,
-        seat: Seat,
-        attach: Attachment,
-        out: &mut Vec<RoomEffect>,
-    ) {
-        let Some(index) = self.open_stream(from, number) else {
-            return;
-        };
-        let Some(role) = self.game.part().seat(seat).map(|seated| seated.role) else {
-            return;
-        };
-        let since = self.game.part().last_seq();
-        self.streams[index].seat(seat, role, 0, since);
-        let attach = Some(attach);
-        self.apply(now_ms, Event::Resync { seat, attach }, out);
-        self.run_follow_ups(now_ms, out);
-    }
-
-    pub(super) fn send_item(&mut self, from: &NodeLife, number: u64, item: Item) {
-        if let Some(index) = self.open_stream(from, number) {
-            self.streams[index].item(item);
-        }
-    }
-
-    fn detach(&mut self, now_ms: u64, seat: Seat, attachment: u64, out: &mut Vec<RoomEffect>) {
-        if !self.holds_seat(seat, attachment) {
-            return;
-        }
-        for stream in &mut self.streams {
-            stream.remove(seat);
-        }
-        self.mark_away(now_ms, seat, out);
     }
 
     pub(super) fn mark_away(&mut self, now_ms: u64, seat: Seat, out: &mut Vec<RoomEffect>) {
-        if self
-            .game
-            .part()
-            .seat(seat)
-            .is_none_or(|seated| seated.away_since_ms.is_some())
-        {
+        let part = self.game.part();
+        if part.seat(seat).is_none_or(|seated| seated.away_since_ms.is_some()) {
             return;
         }
-        if self.grace_ms == 0 && now_ms < self.seats_held_until_ms {
-            // Such a module expects no seat to be away.
-            self.reclaim_by_ms = Some(self.seats_held_until_ms);
-        } else if self.grace_ms == 0 {
-            self.apply(
-                now_ms,
-                Event::Leave {
-                    seat,
-                    reason: LeaveReason::TimedOut,
-                },
-                out,
-            );
-        } else {
-            self.apply(
-                now_ms,
-                Event::Signal {
-                    topic: Topic::SeatAway { seat },
-                },
-                out,
-            );
+        if let Some(event) = self.grace.lose_connection(now_ms, part, seat) {
+            self.apply(now_ms, event, out);
         }
         self.run_follow_ups(now_ms, out);
     }
 
     /// This life of a node is over: its streams end, and seats whose current connection was there are marked away.
     pub fn gateway_gone(&mut self, now_ms: u64, node: &NodeName, generation: u64, out: &mut Vec<RoomEffect>) {
-        self.is_changed |= self.streams.iter().any(|stream| stream.gateway().name == *node);
-        self.streams
-            .retain(|stream| stream.gateway().name != *node || stream.gateway().generation > generation);
-        if self.phase != Phase::Running {
+        if self.streams.close(node, generation) {
+            self.copying.mark_changed();
+        }
+        if !self.life.is_running() {
             return;
         }
         let gone: Vec<Seat> = self
@@ -527,7 +426,7 @@ impl Room {
 
     /// The transport towards this node has room again: what was held back is sent from the ring.
     pub fn writable(&mut self, now_ms: u64, node: &NodeName, out: &mut Vec<RoomEffect>) {
-        for index in 0..self.streams.len() {
+        for index in self.streams.indices() {
             let stream = &self.streams[index];
             if stream.is_stalled() && stream.gateway().name == *node {
                 let last = stream.sent();
@@ -536,144 +435,36 @@ impl Room {
         }
     }
 
-    fn resume(&mut self, now_ms: u64, from: &NodeLife, number: u64, last: u64, out: &mut Vec<RoomEffect>) {
-        if let Some(index) = self.stream_index(from, number) {
-            self.catch_up(now_ms, index, last, out);
+    /// The transport had no room for a frame that had waited for the backup. Later frames of its stream must not be sent.
+    pub fn frame_refused(&mut self, gateway: &NodeLife, stream: u64, prev: u64) {
+        if let Some(stream) = self.streams.find_mut(gateway, stream) {
+            stream.refused(prev);
         }
     }
 
     /// Serves a stream from the ring, or resets its seats if the ring no longer reaches back that far.
     pub(super) fn catch_up(&mut self, now_ms: u64, index: usize, last: u64, out: &mut Vec<RoomEffect>) {
         let unserved = missed::give_up_unserved(&mut self.streams[index], self.game.part(), last);
-        let complete = self.serve_or_reset(index, last);
-        if let Some(over) = self.told_end() {
-            if self.end_held_until_ms.is_none() {
-                let end_seq = self.game.part().last_seq() + 1;
-                self.streams[index].finish(over, end_seq);
-            }
-            return;
+        let is_complete = self.serve_or_reset(index, last);
+        if self.life.end().is_some() {
+            return self.repeat_end(index);
         }
-        if complete {
-            for seat in unserved {
-                self.apply(now_ms, Event::Resync { seat, attach: None }, out);
-                self.run_follow_ups(now_ms, out);
-            }
-            return;
+        if is_complete {
+            return unserved
+                .into_iter()
+                .for_each(|seat| self.resync(now_ms, seat, None, out));
         }
         let seats: Vec<Seat> = self.streams[index].seats().collect();
         for seat in seats {
-            // If the gateway does not know yet that the player is seated, this event repeats the answer to the join.
+            // The gateway may not know yet that the player is seated.
             let is_unannounced = self.streams[index].is_unannounced(seat, last);
             let attachment = self.game.part().seat(seat).and_then(|seated| seated.attachment.clone());
-            self.apply(
-                now_ms,
-                Event::Resync {
-                    seat,
-                    attach: attachment.filter(|_| is_unannounced),
-                },
-                out,
-            );
-            self.run_follow_ups(now_ms, out);
+            self.resync(now_ms, seat, attachment.filter(|_| is_unannounced), out);
         }
     }
 
-    /// Returns whether the ring had everything after `last`. Otherwise the stream's seats get a reset, with the roster and the values.
     fn serve_or_reset(&mut self, index: usize, last: u64) -> bool {
-        if self.serve_from_ring(index, last) {
-            return true;
-        }
-        let seats: Vec<Seat> = self.streams[index].seats().collect();
-        let seq = self.game.part().last_seq();
-        self.streams[index].reset(seq);
-        for seat in &seats {
-            let Some(seated) = self.game.part().seat(*seat) else {
-                continue;
-            };
-            if !self.streams[index].is_unannounced(*seat, last) {
-                let (n, values) = (seated.last_n, self.game.part().visible_values(*seat));
-                self.streams[index].item(Item::Reset {
-                    seat: *seat,
-                    seq,
-                    n,
-                    values,
-                    players: self.game.part().players(),
-                });
-            }
-        }
-        false
+        let failures = |seat| self.inputs.failed().items(seat);
+        self.streams.serve_or_reset(index, last, self.game.part(), failures)
     }
-
-    /// Returns whether the ring had everything after `last`.
-    fn serve_from_ring(&mut self, index: usize, last: u64) -> bool {
-        self.streams[index].rewind(last);
-        let seats: Vec<Seat> = self.streams[index].seats().collect();
-        seats.into_iter().for_each(|seat| self.resend_failures(index, seat));
-        let stream = &mut self.streams[index];
-        let part = self.game.part();
-        let here = stream.seats().filter_map(|seat| Some((seat, part.seat(seat)?.last_n)));
-        let applied: Vec<(Seat, u64)> = here.chain(stream.departed()).filter(|(_, n)| *n > 0).collect();
-        for (seat, n) in applied {
-            stream.acknowledge(seat, n, part.last_seq());
-        }
-        match part.since(last) {
-            Some(missed) => {
-                missed.for_each(|output| missed::collect(stream, part, output));
-                true
-            }
-            None => false,
-        }
-    }
-
-    pub(super) fn holds_seat(&self, seat: Seat, attachment: u64) -> bool {
-        self.game
-            .part()
-            .seat(seat)
-            .is_some_and(|seated| seated.attachment.as_ref().is_some_and(|held| held.number == attachment))
-    }
-
-    pub(super) fn stream_index(&self, from: &NodeLife, number: u64) -> Option<usize> {
-        self.streams
-            .iter()
-            .position(|stream| stream.gateway() == from && stream.number() == number)
-    }
-
-    pub(super) fn stream_mut(&mut self, from: &NodeLife, number: u64) -> Option<&mut Stream> {
-        self.stream_index(from, number).map(|index| &mut self.streams[index])
-    }
-
-    /// The index of the stream with this number. A stream is opened if the number is higher than that of the gateway's
-    /// current one. None if the number is lower, or if there are too many streams.
-    pub(super) fn open_stream(&mut self, from: &NodeLife, number: u64) -> Option<usize> {
-        if let Some(index) = self.stream_index(from, number) {
-            return Some(index);
-        }
-        if let Some(index) = self.streams.iter().position(|stream| stream.gateway() == from) {
-            if self.streams[index].number() > number {
-                return None;
-            }
-            // The gateway has started a new stream, so it has given up the seats of the old one.
-            self.streams[index] = Stream::new(from.clone(), number);
-            return Some(index);
-        }
-        if self.streams.len() >= STREAMS_MAX {
-            return None;
-        }
-        self.streams.push(Stream::new(from.clone(), number));
-        Some(self.streams.len() - 1)
-    }
-}
-
-/// The answer to a connection that follows a player of whom this match knows nothing.
-fn not_here() -> Refusal {
-    Refusal::new(ErrorCode::MatchNotJoined, "the player is not here any more")
-}
-
-/// What became of a seat that a gateway reports as its own.
-enum SeatClaim {
-    /// The connection holds the seat, under this attachment.
-    Holds(Attachment),
-    /// A newer connection holds the seat.
-    Replaced,
-    /// There is no such seat, or another player has it.
-    Unknown,
 }

@@ -1,184 +1,135 @@
 //! The inputs of seats: their order, their answers, and in a paced match their way through the buffers of `pacing`.
 //!
-//! Pure, as the room is. Invariants: input `n` of a seat is applied only after `n - 1`, and once; an input that is resent is answered
-//! again; an input is acknowledged only when it is used up; one without a number is answered when it is dropped.
+//! Pure. It says which input is next, and the room applies it. Invariants: input `n` of a seat is applied only after `n - 1`, and once; an
+//! input that is resent is answered again; an input is acknowledged only when it is used up; one without a number is answered when it is
+//! dropped.
 
 #![deny(clippy::disallowed_methods)]
 
-use std::time::Duration;
+mod failed;
+mod pacing;
 
-use rookery_protocol::client::LeaveReason;
-use rookery_protocol::peer::{Item, Up, UpBody};
+use rookery_protocol::peer::{Item, UpBody};
 use rookery_protocol::trouble::TroubleKind;
-use rookery_protocol::{NodeLife, PlayerId, Seat};
+use rookery_protocol::{NodeLife, Seat};
 use rookery_runtime::matches::event::{Amendment, Event, Outcome};
+use rookery_runtime::matches::machine::{Applied, Match};
 use rookery_runtime::matches::part::HostPart;
 use rookery_state::steps::StepRule;
 
-use super::failed_inputs::{INPUT_DROPPED, INPUT_SLOWED, failure_of};
-use super::pacing::{Due, Input, Offered, Pacing};
-use super::{Phase, Room, RoomEffect};
+pub(super) use self::failed::FailedInputs;
+use self::failed::failure_of;
+pub use self::failed::{INPUT_DROPPED, INPUT_SLOWED};
+pub(super) use self::pacing::{Due, Input};
+use self::pacing::{Offered, Pacing};
+use super::admission::holds_seat;
+use super::effect::RoomEffect;
+use super::log::Log;
+use super::streams::Streams;
 
-const SLOWED: &str = "the seat is slowed down, because its calls keep failing";
+/// The inputs of one match that wait, and those that have failed.
+#[derive(Debug, Default)]
+pub(super) struct Inputs {
+    /// None unless the module paces its inputs.
+    pacing: Option<Box<Pacing>>,
+    /// Steps whose input came too late. They are counted with the next paced input.
+    missed_steps: u64,
+    failed: FailedInputs,
+}
 
-/// An input that was wrongly taken for quiet is late by up to a tick, so ticks must be this frequent.
-const HOLDING_TICK_HZ_MIN: u32 = 20;
+impl Inputs {
+    /// Continues with the failures that a previous owner has had.
+    pub(super) fn inherit(&mut self, failed: FailedInputs) {
+        self.failed = failed;
+    }
 
-impl Room {
-    pub(super) fn input(&mut self, now_ms: u64, from: &NodeLife, number: u64, input: Input, out: &mut Vec<RoomEffect>) {
-        let Input {
-            seat, attachment, n, ..
-        } = input;
-        let Some(seated) = self.game.part().seat(seat) else {
+    pub(super) fn failed(&self) -> &FailedInputs {
+        &self.failed
+    }
+
+    pub(super) fn pace_rule(&self) -> Option<&StepRule> {
+        self.pacing.as_ref().map(|pacing| pacing.rule())
+    }
+
+    /// Follows the pace of the match's module. If that has changed, the gateways are asked for the inputs that waited.
+    pub(super) fn follow(&mut self, game: &Match, streams: &mut Streams) {
+        let (rule, tick_hz) = (game.module().manifest().pace(), game.part().start().tick_hz);
+        if (self.pacing.as_ref().zip(rule.as_ref())).is_some_and(|(pacing, rule)| pacing.has_rule(rule, tick_hz)) {
+            return;
+        }
+        let pacing = rule.map(|rule| Box::new(Pacing::new(rule, tick_hz)));
+        let Some(before) = std::mem::replace(&mut self.pacing, pacing) else {
             return;
         };
-        let Some(held) = seated.attachment.as_ref().map(|attachment| attachment.number) else {
-            return;
-        };
-        let applied = seated.last_n;
+        for seat in before.waiting_seats() {
+            refuse_unnumbered(streams, seat, before.unnumbered_ids(seat), INPUT_DROPPED);
+            let n = game.part().seat(seat).map_or(0, |seated| seated.last_n) + 1;
+            if let Some(index) = streams.of_seat(seat) {
+                streams[index].item(Item::Resend { seat, n });
+            }
+        }
+    }
+
+    /// Whether an input is the next one of the connection that holds its seat.
+    pub(super) fn is_next(&self, part: &HostPart, input: &Input) -> bool {
+        holds_seat(part, input.seat, input.attachment) && (input.n == 0 || input.n == self.expected(part, input))
+    }
+
+    fn expected(&self, part: &HostPart, input: &Input) -> u64 {
+        let applied = part.seat(input.seat).map_or(0, |seated| seated.last_n);
+        let waiting = (self.pacing.as_ref()).map_or(0, |pacing| pacing.last_n(input.seat, input.attachment));
+        applied.max(waiting) + 1
+    }
+
+    /// Returns the index of a gateway's stream if this input from it is its seat's next one. Any other input is answered.
+    pub(super) fn check_order(
+        &mut self,
+        part: &HostPart,
+        (from, number): (&NodeLife, u64),
+        input: &Input,
+        streams: &mut Streams,
+    ) -> Option<usize> {
+        let (seat, attachment, n) = (input.seat, input.attachment, input.n);
+        let seated = part.seat(seat)?;
+        let (held, index) = (seated.attachment.as_ref()?.number, streams.find(from, number)?);
+        let (stream, expected) = (&mut streams[index], self.expected(part, input));
         if attachment != held {
-            if let Some(stream) = self.stream_mut(from, number).filter(|_| attachment < held) {
+            if attachment < held {
                 stream.item(Item::Replaced {
                     seat,
                     attachment,
                     is_resumed: false,
                 });
             }
-            return;
-        }
-        let Some(index) = self.stream_index(from, number) else {
-            return;
-        };
-        let waiting = self.pacing.as_ref().map_or(0, |pacing| pacing.last_n(seat, attachment));
-        let expected = applied.max(waiting) + 1;
-        if n > expected {
-            // The missing input may be one that was left to its gateway, and would come back at once.
-            if !(self.has_copy_before_0_4 && self.is_slowed(now_ms, seat)) {
-                self.streams[index].item(Item::Resend { seat, n: expected });
-            }
         } else if n == 0 || n == expected {
-            if let Some(input) = self.pace(now_ms, input, out) {
-                self.apply_input(now_ms, Some(index), input, out);
-            }
-        } else if n <= applied {
-            self.resend_failures(index, seat);
-            let seq = self.game.part().last_seq();
-            self.streams[index].acknowledge(seat, applied, seq);
+            return Some(index);
+        } else if n > expected {
+            stream.item(Item::Resend { seat, n: expected });
+        } else if n <= seated.last_n {
+            // The failures must come before the acknowledgement of their inputs.
+            stream.repeat_failures(self.failed.items(seat));
+            stream.acknowledge(seat, seated.last_n, part.last_seq());
         } else if let Some(pacing) = &mut self.pacing {
             pacing.repeated(seat, n);
         }
+        None
     }
 
-    /// The pace of the match's inputs, if it has one.
-    pub fn pace_rule(&self) -> Option<&StepRule> {
-        self.pacing.as_ref().map(|pacing| pacing.rule())
-    }
-
-    /// Whether inputs that only change the match show with its next tick anyway, although they have no pace.
-    pub(crate) fn may_hold_inputs(&self) -> bool {
-        self.pacing.is_none() && self.head.synced && self.game.part().start().tick_hz >= HOLDING_TICK_HZ_MIN
-    }
-
-    /// Takes an input as [`Room::up`] does. If it reached the match, returns whether nothing came of it before the next tick, and its cost.
-    pub(crate) fn watched_input(
+    /// Takes the next input of a seat. Returns it if it is to be applied now.
+    pub(super) fn pace(
         &mut self,
         now_ms: u64,
-        from: &NodeLife,
-        up: Up,
+        part: &HostPart,
+        input: Input,
+        streams: &mut Streams,
+        log: &mut Log,
         out: &mut Vec<RoomEffect>,
-    ) -> Option<(bool, Duration)> {
-        let marks = |part: &HostPart| (part.last_seq(), part.next_wake_ms(), part.posted().len());
-        let part = self.game.part();
-        let (event_no, before) = (part.event_no(), (marks(part), out.len()));
-        self.up(now_ms.max(part.now_ms()), from, up, out);
-        let part = self.game.part();
-        let is_quiet = before == (marks(part), out.len())
-            && part.event_no() == event_no + 1
-            && self.applied.record.outcome == Outcome::Applied
-            && self.phase == Phase::Running
-            && !self.is_busy();
-        (part.event_no() > event_no).then_some((is_quiet, self.applied.cpu))
-    }
-
-    /// Puts a message into its seat's buffer, as of the time at which it arrived, if it is the seat's next paced input. This calls no
-    /// guest, and a refusal leaves with the next tick. Returns false for every other message, which is for [`Room::up`].
-    pub fn offer_step(&mut self, arrived_ms: u64, from: &NodeLife, up: &Up, out: &mut Vec<RoomEffect>) -> bool {
-        let (Phase::Running, Some(pacing), Some(input)) = (&self.phase, &self.pacing, input_of(&up.body)) else {
-            return false;
-        };
-        let Input {
-            seat, attachment, n, ..
-        } = input;
-        let applied = self.game.part().seat(seat).map_or(0, |seated| seated.last_n);
-        (n == 0 || n == applied.max(pacing.last_n(seat, attachment)) + 1)
-            && self.holds_seat(seat, attachment)
-            && self.stream_index(from, up.stream).is_some()
-            && self.pace(arrived_ms, input, out).is_none()
-    }
-
-    /// The paced inputs that wait, as their gateways sent them.
-    pub(crate) fn waiting_inputs(&self) -> impl Iterator<Item = UpBody> {
-        self.pacing.iter().flat_map(|pacing| pacing.waiting()).map(|input| {
-            let (
-                &Input {
-                    seat,
-                    attachment,
-                    n,
-                    id,
-                    seen_ms,
-                    ..
-                },
-                data,
-            ) = (input, input.data.clone());
-            match input.is_in_frame {
-                true => UpBody::FrameInput {
-                    seat,
-                    attachment,
-                    n,
-                    seen_ms,
-                    data,
-                },
-                false => UpBody::Input {
-                    seat,
-                    attachment,
-                    n,
-                    id,
-                    data,
-                },
-            }
-        })
-    }
-
-    /// Takes an input that was parked with the match, if it is its seat's next one. Its gateway may be gone.
-    pub(super) fn parked_input(&mut self, now_ms: u64, body: &UpBody, out: &mut Vec<RoomEffect>) {
-        let Some(
-            input @ Input {
-                seat, attachment, n, ..
-            },
-        ) = input_of(body)
-        else {
-            return;
-        };
-        let applied = self.game.part().seat(seat).map_or(0, |seated| seated.last_n);
-        let waiting = self.pacing.as_ref().map_or(0, |pacing| pacing.last_n(seat, attachment));
-        if self.phase == Phase::Running
-            && self.holds_seat(seat, attachment)
-            && (n == 0 || n == applied.max(waiting) + 1)
-            && let Some(input) = self.pace(now_ms, input, out)
-        {
-            let index = self.streams.iter().position(|stream| stream.has(seat));
-            self.apply_input(now_ms, index, input, out);
-            self.run_follow_ups(now_ms, out);
-        }
-    }
-
-    /// Returns the input if it is to be applied now.
-    fn pace(&mut self, now_ms: u64, input: Input, out: &mut Vec<RoomEffect>) -> Option<Input> {
+    ) -> Option<Input> {
         let Some(pacing) = &mut self.pacing else {
             return Some(input);
         };
         let Input { seat, n, id, .. } = input;
-        match pacing.offer(now_ms, self.game.part().next_tick_ms().unwrap_or(now_ms), input) {
+        match pacing.offer(now_ms, part.next_tick_ms().unwrap_or(now_ms), input) {
             Offered::Passes(input) => return Some(input),
             Offered::Waits { missed } => self.missed_steps += missed,
             Offered::Overruns => {
@@ -186,108 +137,53 @@ impl Room {
                     "the inputs of seat {seat} wait for over 2 s: it sends more than the manifest's pace. Send steps by a \
                      prediction, and name other inputs as exceptions of the pace"
                 );
-                self.warn(now_ms, line, out);
+                log.warn(now_ms, line, out);
             }
             // The gateway resends an input that has a number.
             Offered::Dropped if n > 0 => {}
             Offered::Dropped => {
                 out.push(dropped(seat, "it sends more than the manifest's pace"));
-                self.refuse_unnumbered(seat, id, INPUT_DROPPED);
+                refuse_unnumbered(streams, seat, id, INPUT_DROPPED);
             }
         }
         None
     }
 
-    /// Answers the requests of inputs without a number that the match logic will not get.
-    fn refuse_unnumbered(&mut self, seat: Seat, ids: impl IntoIterator<Item = i64>, reason: &str) {
-        for id in ids {
-            if let Some(stream) = self.streams.iter_mut().find(|stream| stream.has(seat)) {
-                let (id, reason) = (Some(id), reason.to_owned());
-                stream.input_failed(Item::Failed { seat, n: 0, id, reason });
+    /// The next thing to do before the tick of `tick_due_ms`. None when the tick may begin, and then clients get their advice on the pace.
+    pub(super) fn next_due(&mut self, now_ms: u64, tick_due_ms: u64, streams: &mut Streams) -> Option<Due> {
+        let pacing = self.pacing.as_mut()?;
+        let due = pacing.next(now_ms, tick_due_ms);
+        if due.is_none() {
+            for (seat, pace) in pacing.advice(now_ms) {
+                if let Some(index) = streams.of_seat(seat) {
+                    streams[index].advise(seat, pace);
+                }
             }
         }
+        due
     }
 
-    /// Applies the next input of its seat, and answers it in the stream at `index`.
-    fn apply_input(&mut self, now_ms: u64, index: Option<usize>, input: Input, out: &mut Vec<RoomEffect>) {
-        let Input { seat, n, id, data, .. } = input;
-        // The answer must come before the results of the input: one of them may be the end of the seat, which answers
-        // everything that is still open.
-        let place = index.map(|index| (index, self.streams[index].place()));
-        let event = if !self.is_slowed(now_ms, seat) {
-            match self.lag_ms(now_ms, input.seen_ms) {
-                0 => Event::Message { seat, n, data },
-                lag_ms => Event::LaggedMessage { seat, n, lag_ms, data },
-            }
-        } else if n == 0 {
-            out.push(dropped(seat, SLOWED));
-            return self.refuse_unnumbered(seat, id, INPUT_SLOWED);
-        } else if self.has_copy_before_0_4 {
-            // That copy cannot skip an input. The gateway resends it until the pause is over.
-            return self.drop_waiting_inputs(seat);
-        } else {
-            out.push(dropped(seat, SLOWED));
-            Event::Amend(Box::new(Amendment {
-                skipped_input: Some((seat, n)),
-                ..Amendment::default()
-            }))
+    /// Returns the seat of what is due, if its connection still holds it. Otherwise all that waits for the seat is dropped in silence:
+    /// an answer would reach the seat's next connection, whose requests have numbers of their own.
+    pub(super) fn check_holder(&mut self, part: &HostPart, due: &Due) -> Option<Seat> {
+        let (seat, attachment) = match due {
+            Due::Input { input, .. } => (input.seat, input.attachment),
+            Due::Leave { seat, attachment, .. } => (*seat, *attachment),
         };
-        self.apply(now_ms, event, out);
-        let mut is_applied = self.applied.record.outcome == Outcome::Applied;
-        if let Some((_, reason)) = failure_of(&self.applied.record).filter(|_| self.applied.given_up.is_none()) {
-            let reason = reason.to_owned();
-            // The number of a failed input is used up, and acknowledged like any other.
-            is_applied = n > 0;
-            if let Some(index) = index.filter(|_| n > 0 || id.is_some()) {
-                let id = id.filter(|_| n == 0);
-                self.streams[index].input_failed(Item::Failed { seat, n, id, reason });
-            }
+        if holds_seat(part, seat, attachment) {
+            return Some(seat);
         }
-        self.begin_follow_ups(now_ms, out);
-        // An input that ends the match is not acknowledged: the end is its answer.
-        let is_shown = input.is_in_frame && n > 0 && self.head.synced;
-        let Some((index, place)) = place.filter(|_| is_applied && !is_shown) else {
-            return;
-        };
-        if n > 0 {
-            let acked = self.game.part().seat(seat).map_or(n, |seated| seated.last_n);
-            self.streams[index].acknowledge(seat, acked, self.game.part().last_seq());
-        } else if let Some(id) = id {
-            self.streams[index].item_at(place, Item::Applied { seat, id });
-        }
+        self.pacing.as_mut()?.clear(seat);
+        None
     }
 
-    /// Applies the paced inputs of the tick that is due, while there is time and at least one. Returns whether the tick may begin.
-    pub(super) fn apply_paced(
-        &mut self,
-        now_ms: u64,
-        due_ms: u64,
-        has_time: &impl Fn() -> bool,
-        out: &mut Vec<RoomEffect>,
-    ) -> bool {
-        while let Some(due) = self.pacing.as_mut().and_then(|pacing| pacing.next(now_ms, due_ms)) {
-            let at_ms = self.tick_time_ms(now_ms);
-            self.apply_due(at_ms, due, out);
-            if !self.drain_follow_ups(at_ms, has_time, out)
-                || self.phase != Phase::Running
-                || self.game.part().is_finishing()
-                || !has_time()
-            {
-                return false;
-            }
-        }
-        for (seat, pace) in self.pacing.iter_mut().flat_map(|pacing| pacing.advice(now_ms)) {
-            if let Some(stream) = self.streams.iter_mut().find(|stream| stream.has(seat)) {
-                stream.advise(seat, pace);
-            }
-        }
-        true
+    pub(super) fn take_missed_steps(&mut self) -> u64 {
+        std::mem::take(&mut self.missed_steps)
     }
 
     /// The match time of a tick that runs now, and of its steps. A paced tick moves rows by whole steps, so it has the time at which it was
     /// due: with the time at which it runs, clients would draw a late one slow and the next one fast.
-    pub(super) fn tick_time_ms(&self, now_ms: u64) -> u64 {
-        let part = self.game.part();
+    pub(super) fn tick_time_ms(&self, now_ms: u64, part: &HostPart) -> u64 {
         let hz = u64::from(part.start().tick_hz);
         match self.pacing {
             Some(_) => (now_ms * hz / 1_000 * 1_000)
@@ -298,85 +194,125 @@ impl Room {
         }
     }
 
-    fn apply_due(&mut self, now_ms: u64, due: Due, out: &mut Vec<RoomEffect>) {
-        let (Due::Input {
-            input: Input { seat, attachment, .. },
-            ..
-        }
-        | Due::Leave { seat, attachment, .. }) = due;
-        if !self.holds_seat(seat, attachment) {
-            // An answer would reach the seat's next connection, whose requests have numbers of their own.
-            return self.pacing.iter_mut().for_each(|pacing| pacing.clear(seat));
-        }
-        // The inputs of a player whose socket has closed still count.
-        let index = self.streams.iter().position(|stream| stream.has(seat));
-        match due {
-            Due::Input { input, waited_ms } => {
-                self.counts.paced += u64::from(waited_ms.is_some());
-                self.counts.paced_wait_ms += waited_ms.unwrap_or(0);
-                self.counts.paced_missed += std::mem::take(&mut self.missed_steps);
-                self.apply_input(now_ms, index, input, out);
-            }
-            Due::Leave { req, .. } => {
-                let reason = LeaveReason::Left;
-                self.apply(now_ms, Event::Leave { seat, reason }, out);
-                self.begin_follow_ups(now_ms, out);
-                if let Some(index) = index {
-                    self.streams[index].item(Item::Left { req, seat });
-                }
-            }
-        }
+    /// Puts a leave behind the inputs that wait. Returns false if none do.
+    pub(super) fn leave_later(&mut self, seat: Seat, attachment: u64, req: u64) -> bool {
+        (self.pacing.as_mut()).is_some_and(|pacing| pacing.leave_later(seat, attachment, req))
     }
 
-    /// A player who has left and joins again gets a new seat, although the leave still waited behind inputs.
-    pub(super) fn leave_before_join(&mut self, now_ms: u64, player: PlayerId, out: &mut Vec<RoomEffect>) {
-        if let Some(pacing) = &mut self.pacing
-            && let Some(leave) = (self.game.part().seat_of(player)).and_then(|seat| pacing.take_leave(seat))
-        {
-            self.apply_due(now_ms, leave, out);
-            self.run_follow_ups(now_ms, out);
-        }
+    /// Takes the seat's leave, if one waits.
+    pub(super) fn take_leave(&mut self, seat: Seat) -> Option<Due> {
+        self.pacing.as_mut()?.take_leave(seat)
     }
 
-    /// The seat's client is told which input was applied last, and may give the next numbers to other inputs.
-    pub(super) fn drop_waiting_inputs(&mut self, seat: Seat) {
+    /// Drops what waits for a seat. Its client is told which input was applied last, and may give the next numbers to other inputs.
+    pub(super) fn drop_waiting(&mut self, seat: Seat, streams: &mut Streams) {
         if let Some(pacing) = &mut self.pacing {
             let ids = pacing.unnumbered_ids(seat);
             pacing.clear(seat);
-            self.refuse_unnumbered(seat, ids, INPUT_DROPPED);
+            refuse_unnumbered(streams, seat, ids, INPUT_DROPPED);
         }
     }
 
-    /// Follows the pace of the match's module. If that has changed, the gateways are asked for the inputs that waited.
-    pub(super) fn follow_pace(&mut self) {
-        let (rule, tick_hz) = (self.game.module().manifest().pace(), self.game.part().start().tick_hz);
-        if (self.pacing.as_ref().zip(rule.as_ref())).is_some_and(|(pacing, rule)| pacing.has_rule(rule, tick_hz)) {
-            return;
+    /// Notes an event, and the seat that it has freed.
+    pub(super) fn note(&mut self, part: &HostPart, applied: &Applied, left: Option<Seat>) {
+        self.failed.note(&applied.record, part);
+        if let Some((pacing, seat)) = self.pacing.as_mut().zip(left) {
+            pacing.remove(seat);
         }
-        let pacing = rule.map(|rule| Box::new(Pacing::new(rule, tick_hz)));
-        let Some(before) = std::mem::replace(&mut self.pacing, pacing) else {
-            return;
-        };
-        for seat in before.waiting_seats() {
-            self.refuse_unnumbered(seat, before.unnumbered_ids(seat), INPUT_DROPPED);
-            let n = self.game.part().seat(seat).map_or(0, |seated| seated.last_n) + 1;
-            if let Some(stream) = self.streams.iter_mut().find(|stream| stream.has(seat)) {
-                stream.item(Item::Resend { seat, n });
+    }
+
+    /// The paced inputs that wait, as their gateways sent them.
+    pub(super) fn waiting(&self) -> impl Iterator<Item = UpBody> {
+        self.pacing.iter().flat_map(|pacing| pacing.waiting()).map(body_of)
+    }
+}
+
+/// The answer that an input is owed while it is applied.
+pub(super) struct Reply {
+    seat: Seat,
+    n: u64,
+    id: Option<i64>,
+    /// The step of synced state that shows the input acknowledges it.
+    is_shown: bool,
+    /// The index of its stream, and the place in that. The answer must come before the results of the input: one of them may be the end
+    /// of the seat, which answers everything that is still open.
+    place: Option<(usize, usize)>,
+}
+
+impl Reply {
+    /// Begins the answer to an input that came through the stream at `index`.
+    pub(super) fn begin(input: &Input, index: Option<usize>, is_synced: bool, streams: &Streams) -> Self {
+        Self {
+            seat: input.seat,
+            n: input.n,
+            id: input.id,
+            is_shown: input.is_in_frame && input.n > 0 && is_synced,
+            place: index.map(|index| (index, streams[index].place())),
+        }
+    }
+
+    /// Reports a failure of the input's event. Returns the reply if an acknowledgement is still owed. An input that ends the match gets
+    /// none: the end is its answer.
+    pub(super) fn after(self, applied: &Applied, streams: &mut Streams) -> Option<Self> {
+        let Self { seat, n, id, .. } = self;
+        let mut is_used_up = applied.record.outcome == Outcome::Applied;
+        if let Some((_, reason)) = failure_of(&applied.record).filter(|_| applied.given_up.is_none()) {
+            // The number of a failed input is used up, and acknowledged like any other.
+            is_used_up = n > 0;
+            if let Some((index, _)) = self.place.filter(|_| n > 0 || id.is_some()) {
+                let (id, reason) = (id.filter(|_| n == 0), reason.to_owned());
+                streams[index].input_failed(Item::Failed { seat, n, id, reason });
             }
         }
+        (is_used_up && !self.is_shown).then_some(self)
     }
 
-    /// How far in the past a client was showing the match, as far as the state's history reaches. The time is the client's word.
-    fn lag_ms(&self, now_ms: u64, seen_ms: Option<u64>) -> u32 {
-        let part = self.game.part();
-        let lag_ms = seen_ms.map_or(0, |seen_ms| now_ms.max(part.now_ms()).saturating_sub(seen_ms));
-        let history_ms = part.state().map_or(0, |state| state.schema().history_ms());
-        lag_ms.min(history_ms.into()) as u32
+    pub(super) fn acknowledge(self, part: &HostPart, streams: &mut Streams) {
+        let (Self { seat, n, id, .. }, Some((index, place))) = (&self, self.place) else {
+            return;
+        };
+        if *n > 0 {
+            let acked = part.seat(*seat).map_or(*n, |seated| seated.last_n);
+            streams[index].acknowledge(*seat, acked, part.last_seq());
+        } else if let Some(id) = *id {
+            streams[index].item_at(place, Item::Applied { seat: *seat, id });
+        }
     }
+}
 
-    /// Resends the failures of a seat's inputs. They must come before the acknowledgement of these inputs.
-    pub(super) fn resend_failures(&mut self, index: usize, seat: Seat) {
-        self.streams[index].repeat_failures(self.failed_inputs.items(seat));
+/// The event that gives an input to the match logic. It says how far in the past the client was showing the match, as far as the state's
+/// history reaches. That time is the client's word.
+pub(super) fn event_of(now_ms: u64, part: &HostPart, input: Input) -> Event {
+    let Input { seat, n, data, .. } = input;
+    let lag_ms = (input.seen_ms).map_or(0, |seen_ms| now_ms.max(part.now_ms()).saturating_sub(seen_ms));
+    let history_ms = part.state().map_or(0, |state| state.schema().history_ms());
+    match lag_ms.min(history_ms.into()) as u32 {
+        0 => Event::Message { seat, n, data },
+        lag_ms => Event::LaggedMessage { seat, n, lag_ms, data },
+    }
+}
+
+/// Drops the input of a seat that is slowed down. Returns the event that uses up its number, if it has one.
+pub(super) fn skip(input: &Input, streams: &mut Streams, out: &mut Vec<RoomEffect>) -> Option<Event> {
+    let Input { seat, n, id, .. } = *input;
+    out.push(dropped(seat, "the seat is slowed down, because its calls keep failing"));
+    if n == 0 {
+        refuse_unnumbered(streams, seat, id, INPUT_SLOWED);
+        return None;
+    }
+    Some(Event::Amend(Box::new(Amendment {
+        skipped_input: Some((seat, n)),
+        ..Amendment::default()
+    })))
+}
+
+/// Answers the requests of inputs without a number that the match logic will not get.
+fn refuse_unnumbered(streams: &mut Streams, seat: Seat, ids: impl IntoIterator<Item = i64>, reason: &str) {
+    for id in ids {
+        if let Some(index) = streams.of_seat(seat) {
+            let (id, reason) = (Some(id), reason.to_owned());
+            streams[index].input_failed(Item::Failed { seat, n: 0, id, reason });
+        }
     }
 }
 
@@ -421,4 +357,25 @@ pub(super) fn input_of(body: &UpBody) -> Option<Input> {
         is_in_frame: matches!(body, UpBody::FrameInput { .. }),
         seen_ms,
     })
+}
+
+/// The message in which a gateway has sent an input.
+fn body_of(input: &Input) -> UpBody {
+    let (seat, attachment, n, data) = (input.seat, input.attachment, input.n, input.data.clone());
+    match input.is_in_frame {
+        true => UpBody::FrameInput {
+            seat,
+            attachment,
+            n,
+            seen_ms: input.seen_ms,
+            data,
+        },
+        false => UpBody::Input {
+            seat,
+            attachment,
+            n,
+            id: input.id,
+            data,
+        },
+    }
 }

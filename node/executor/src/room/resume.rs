@@ -1,28 +1,141 @@
-//! A match that continues from a saved state: on another node, or under another version of its module.
+//! How a match continues: from its backup's copy, from a saved state, after it was parked, or under another version of its module.
 //!
 //! Pure, as the room is.
 
 #![deny(clippy::disallowed_methods)]
 
-use bytes::Bytes;
-use rookery_protocol::error::{ErrorCode, Refusal};
-use rookery_protocol::peer::HandedStream;
+use std::time::Duration;
 
-use super::blame::Blame;
-use super::gateways::STREAMS_MAX;
-use super::{HandedRoom, MatchEnd, Phase, Resumption, Room, RoomEffect, empty_after_ms, head_of, tick_ms_of};
-use crate::stream::Stream;
-use crate::trial::Portable;
+use bytes::Bytes;
+use rookery_cluster::facts::Release;
+use rookery_ownership::save_schedule::SaveSchedule;
+use rookery_protocol::client::Role;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::replication::Changes;
+use rookery_protocol::peer::{HandedStream, Over, UpBody, UpgradeState};
+use rookery_protocol::trouble::TroubleKind;
 use rookery_runtime::matches::effect::{Effect, EffectId};
-use rookery_runtime::matches::event::{Event, Topic};
-use rookery_runtime::matches::machine::{IncludeRing, NotUpgraded, Saved};
+use rookery_runtime::matches::event::{EndReason, Event, Topic};
+use rookery_runtime::matches::machine::{IncludeRing, LogLevel, NotUpgraded, Saved};
+use rookery_runtime::matches::tape::TapePiece;
 use rookery_runtime::wasm::Module;
 
-/// After a match has resumed elsewhere, a seat that no gateway reclaims within this time counts as away. A gateway
-/// reclaims its seats as soon as it has found the match, which it looks for four times a second.
-pub(super) const RECLAIMED_WITHIN_MS: u64 = 10_000;
+use super::blame::Blame;
+use super::copying::Progress;
+use super::grace::Grace;
+use super::lifecycle::Lifecycle;
+use super::retries::Retries;
+use super::saving::Saving;
+use super::upgrade_watch::UpgradeWatch;
+use super::{CapturedRoom, HandedRoom, MatchEnd, Rebuilt, Resumption, Room, RoomConfig, RoomEffect, head_of};
+use crate::rollback::{Rollback, RollbackPlan};
+use crate::stream::Stream;
+use crate::trial::Portable;
 
 impl Room {
+    /// How long a match rests at most for its rollback.
+    pub const ROLLBACK_WITHIN: Duration = Duration::from_secs(15);
+
+    /// Keeps what changes from now on, for [`Room::take_changes`].
+    pub fn begin_copying(&mut self) {
+        self.game.begin_copying();
+    }
+
+    pub fn end_copying(&mut self) {
+        self.game.end_copying();
+    }
+
+    /// The oldest release among this node and those that get the changes.
+    pub(crate) fn oldest_release(&self) -> Release {
+        self.copying.oldest_release()
+    }
+
+    /// Notes the releases of the nodes that get the changes.
+    pub(crate) fn set_releases(&mut self, of_copies: impl IntoIterator<Item = Release>) {
+        self.copying.set_releases(of_copies);
+    }
+
+    /// Whether a node of an older release gets the changes.
+    pub fn has_older_copy(&self) -> bool {
+        self.oldest_release() < Release::CURRENT
+    }
+
+    pub fn set_older_copy(&mut self, has_older_copy: bool) {
+        self.set_releases(has_older_copy.then_some(Release::PREVIOUS));
+    }
+
+    /// Has the room's state sent with the next changes.
+    pub fn mark_changed(&mut self) {
+        self.copying.mark_changed();
+    }
+
+    /// Whether the room has no frame to send, and no change but the records of its events.
+    pub fn is_quiet(&self) -> bool {
+        self.copying.is_quiet(self.game.part(), &self.streams)
+    }
+
+    /// What has changed since the last call, and how many events that were.
+    pub fn take_changes(&mut self, now_ms: u64) -> Option<(u64, Changes)> {
+        let progress = progress_of(&self.life, &self.saving, &self.upgrade_watch);
+        (self.copying).take_changes(now_ms, &mut self.game, &mut self.streams, progress)
+    }
+
+    /// The whole room as it is now; none if the match has no history.
+    pub fn capture_room(&mut self, now_ms: u64) -> Option<CapturedRoom> {
+        let progress = progress_of(&self.life, &self.saving, &self.upgrade_watch);
+        self.copying.capture(now_ms, &mut self.game, &self.streams, progress)
+    }
+
+    /// Records the match whole, from the base of its history on.
+    pub(crate) fn begin_tape(&mut self) {
+        self.copying.begin_tape(&mut self.game);
+    }
+
+    pub(crate) fn drop_tape(&mut self) {
+        self.copying.drop_tape(&mut self.game);
+    }
+
+    pub(crate) fn is_tape_due(&self) -> bool {
+        self.copying.is_tape_due()
+    }
+
+    /// None if the match is not recorded, or the room is not open: the match may yet turn out not to be ours.
+    pub(crate) fn cut_tape(&mut self) -> Option<Vec<TapePiece>> {
+        self.life.is_open().then(|| self.copying.cut_tape(&mut self.game))?
+    }
+
+    /// The room of a match that continues from its copy, in place of [`Room::new`] and [`Room::start`].
+    pub fn rebuilt(now_ms: u64, rebuilt: Rebuilt, config: RoomConfig, out: &mut Vec<RoomEffect>) -> Self {
+        let (game, state, streams, failed_inputs) = rebuilt.into_parts();
+        // The previous owner writes who played in batches, and may not have come to the last one.
+        let players = game.part().seats().filter(|(_, seated)| seated.role == Role::Player);
+        out.extend(
+            players
+                .filter_map(|(_, seated)| seated.player)
+                .map(|player| RoomEffect::Seated { player }),
+        );
+        // A match that waits for a timer is saved again, since its time is kept by the node that saved it.
+        let saved_event = match game.part().quiet_until_unix_ms() {
+            Some(_) => 0,
+            None => state.saved_event,
+        };
+        let mut room = Self {
+            streams,
+            grace: Grace::copied(now_ms, &game, &config),
+            saving: Saving::new(game.part(), &config, saved_event),
+            upgrade_watch: (state.upgrade.as_deref().cloned().map(UpgradeWatch::elsewhere)).unwrap_or_default(),
+            ..Self::new(game, config)
+        };
+        room.inputs.inherit(failed_inputs);
+        room.life.resume(Resumption::Copied);
+        match state.over.clone() {
+            Some(Over::Ended { result, .. }) => room.finish(now_ms, MatchEnd::Ended { outcome: result }, out),
+            Some(Over::Failed { reason }) => room.finish(now_ms, MatchEnd::Failed { reason }, out),
+            Some(Over::Lost) | None => {}
+        }
+        room
+    }
+
     /// Resumes from a saved state, in place of [`Room::start`].
     ///
     /// # Errors
@@ -35,13 +148,13 @@ impl Room {
         state: Bytes,
         out: &mut Vec<RoomEffect>,
     ) -> Result<(), Refusal> {
-        self.resumption = Some(why);
+        self.life.resume(why);
         self.apply(now_ms, Event::Load { saved_by, state }, out);
         if let Some(reason) = self.applied.refused.take() {
             let message = "the module does not go on from what was saved";
             return Err(Refusal::new(ErrorCode::MatchRefused, message).with("reason", reason));
         }
-        if let Some(MatchEnd::Failed { reason }) = &self.match_end {
+        if let Some(MatchEnd::Failed { reason }) = self.life.end() {
             let message = "the module failed to go on from what was saved";
             return Err(Refusal::new(ErrorCode::ModuleInvalid, message).with("reason", reason.as_str()));
         }
@@ -50,18 +163,18 @@ impl Room {
 
     /// Resumes a match that was made of its stored image, in place of [`Room::start`].
     pub fn resume_from_image(&mut self) {
-        self.resumption = Some(Resumption::Restored);
+        self.life.resume(Resumption::Restored);
     }
 
     /// Takes over the streams of the previous owner.
     pub fn take_streams(&mut self, streams: Vec<HandedStream>) {
-        self.streams = streams.into_iter().take(STREAMS_MAX).map(Stream::handed).collect();
+        self.streams.replace(streams.into_iter().map(Stream::handed));
     }
 
     /// The complete state for the next owner, as of now. From then on, the match must neither send nor take events
     /// here. None if the match is over, or if its `save` failed: then it stays.
     pub fn hand_over(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Option<HandedRoom> {
-        if self.phase != Phase::Running {
+        if !self.life.is_running() {
             return None;
         }
         self.apply(now_ms, Event::Save, out);
@@ -71,65 +184,6 @@ impl Room {
             part: self.game.encode_part(IncludeRing::Yes),
             streams: self.streams.iter().map(Stream::hand_over).collect(),
         })
-    }
-
-    /// Puts another version of the module under the match, at this event boundary. The output of the new version is
-    /// sent like any other.
-    ///
-    /// # Errors
-    /// Why the match keeps its version, for the author of the new one.
-    pub fn upgrade(&mut self, now_ms: u64, module: &Module, out: &mut Vec<RoomEffect>) -> Result<(), String> {
-        let (before, old) = (self.save_for(now_ms, module, out)?, self.game.module().clone());
-        self.switch(now_ms, module, before.saved.clone())?;
-        self.begin_watch(old, before);
-        self.handle_results(now_ms, None, out);
-        self.run_follow_ups(now_ms, out);
-        Ok(())
-    }
-
-    /// Saves the match for another version of its module.
-    ///
-    /// # Errors
-    /// Why the match keeps its version.
-    pub fn save_for(&mut self, now_ms: u64, module: &Module, out: &mut Vec<RoomEffect>) -> Result<Portable, String> {
-        if self.phase != Phase::Running || self.match_end.is_some() {
-            return Err(NotUpgraded::Over.to_string());
-        }
-        self.game.may_upgrade(module).map_err(|why| why.to_string())?;
-        self.apply(now_ms, Event::Save, out);
-        let Some(state) = self.applied.saved.take() else {
-            let failure = self.applied.failure.take();
-            let why = failure
-                .map(|failure| format!("{failure}{}", failure.frames()))
-                .unwrap_or_default();
-            return Err(format!("the match could not be saved: {why}"));
-        };
-        let by = self.config.version.to_string();
-        Ok(Portable {
-            saved: Saved { by, state },
-            part: self.game.encode_part(IncludeRing::No),
-        })
-    }
-
-    /// Has another version load this state. The caller handles the results of that event.
-    pub(super) fn switch(&mut self, now_ms: u64, module: &Module, saved: Saved) -> Result<(), String> {
-        if let Err(why) = self.game.upgrade(now_ms, module, saved, &mut self.applied) {
-            std::mem::take(&mut self.applied);
-            return Err(why.to_string());
-        }
-        self.config.version = module.manifest().version.as_str().into();
-        self.is_changed = true;
-        let (start, was_synced) = (self.game.part().start(), self.head.synced);
-        self.head = head_of(&self.game, &self.config);
-        (self.empty_after_ms, self.holds_mark) = (empty_after_ms(&self.game, &self.config), None);
-        (self.grace_ms, self.tick_ms) = (u64::from(start.grace_ms), tick_ms_of(start));
-        if self.head.synced != was_synced {
-            self.streams.iter_mut().for_each(Stream::renew_head);
-        }
-        self.blame = Blame::default();
-        self.follow_pace();
-        self.follow_audience();
-        Ok(())
     }
 
     /// The match stays on this node, under this epoch.
@@ -151,10 +205,10 @@ impl Room {
         for (id, effect) in asked {
             self.dispatch(id, effect, out);
         }
-        self.reclaim_by_ms = Some(now_ms + RECLAIMED_WITHIN_MS);
+        self.grace.await_reclaims(now_ms);
         let Some(reason) = why.reason() else { return };
         // Gateways that subscribed to the previous owner get from us what they have not confirmed.
-        for index in 0..self.streams.len() {
+        for index in self.streams.indices() {
             let last = self.streams[index].sent();
             self.catch_up(now_ms, index, last, out);
         }
@@ -168,5 +222,163 @@ impl Room {
             out,
         );
         self.run_follow_ups(now_ms, out);
+    }
+
+    /// Lets no grace period end for a while, because the players may find no node that takes them.
+    pub(crate) fn hold_seats(&mut self, now_ms: u64) {
+        // One player must not confirm outputs away that the others have missed.
+        self.streams.keep_outputs_until(self.grace.hold(now_ms));
+    }
+
+    /// Continues a parked match with the inputs that waited, in place of [`Room::release`].
+    pub(crate) fn unpark(&mut self, now_ms: u64, inputs: &[UpBody], out: &mut Vec<RoomEffect>) {
+        self.hold_seats(now_ms);
+        if self.saving.schedule().is_some() {
+            // The logic of a saved match may rely on this signal to notice that the wall clock has run on.
+            self.life.resume(Resumption::Restored);
+        }
+        self.release(now_ms, out);
+        for input in inputs {
+            self.parked_input(now_ms, input, out);
+        }
+    }
+
+    /// Fails the match with this reason. Its last call has the reason `draining`, which every module knows.
+    pub(crate) fn end_by_stop(&mut self, now_ms: u64, reason: &'static str, out: &mut Vec<RoomEffect>) {
+        if self.life.end().is_none() {
+            self.life.set_stop_reason(reason);
+            self.end(now_ms, EndReason::Draining, out);
+        }
+    }
+
+    /// Puts another version of the module under the match, at this event boundary. The output of the new version is
+    /// sent like any other.
+    ///
+    /// # Errors
+    /// Why the match keeps its version, for the author of the new one.
+    pub fn upgrade(&mut self, now_ms: u64, module: &Module, out: &mut Vec<RoomEffect>) -> Result<(), String> {
+        let (before, old) = (self.save_for(now_ms, module, out)?, self.game.module().clone());
+        self.switch(now_ms, module, before.saved.clone())?;
+        self.keep_version(self.game.part().now_ms());
+        self.upgrade_watch = UpgradeWatch::begin(self.game.part(), old, before);
+        self.handle_results(now_ms, None, out);
+        self.run_follow_ups(now_ms, out);
+        Ok(())
+    }
+
+    /// Saves the match for another version of its module.
+    ///
+    /// # Errors
+    /// Why the match keeps its version.
+    pub fn save_for(&mut self, now_ms: u64, module: &Module, out: &mut Vec<RoomEffect>) -> Result<Portable, String> {
+        if !self.life.is_running() {
+            return Err(NotUpgraded::Over.to_string());
+        }
+        self.game.may_upgrade(module).map_err(|why| why.to_string())?;
+        self.apply(now_ms, Event::Save, out);
+        let Some(state) = self.applied.saved.take() else {
+            let failure = self.applied.failure.take();
+            let why = failure
+                .map(|failure| format!("{failure}{}", failure.frames()))
+                .unwrap_or_default();
+            return Err(format!("the match could not be saved: {why}"));
+        };
+        let by = self.config.version.to_string();
+        Ok(Portable {
+            saved: Saved { by, state },
+            part: self.game.encode_part(IncludeRing::No),
+        })
+    }
+
+    /// Has another version load this state. The caller handles the results of that event.
+    fn switch(&mut self, now_ms: u64, module: &Module, saved: Saved) -> Result<(), String> {
+        if let Err(why) = self.game.upgrade(now_ms, module, saved, &mut self.applied) {
+            std::mem::take(&mut self.applied);
+            return Err(why.to_string());
+        }
+        self.config.version = module.manifest().version.as_str().into();
+        self.copying.mark_changed();
+        let before = std::mem::replace(&mut self.head, head_of(&self.game, &self.config));
+        if self.head.synced != before.synced {
+            self.streams.iter_mut().for_each(Stream::renew_head);
+        }
+        self.blame = Blame::default();
+        self.admissions.renew_holds();
+        self.grace.follow(&self.game, &self.config);
+        self.inputs.follow(&self.game, &mut self.streams);
+        self.audience.follow(&self.game);
+        Ok(())
+    }
+
+    /// The match keeps its version, whatever happens.
+    pub fn keep_version(&mut self, now_ms: u64) {
+        self.end_watch(now_ms, UpgradeState::Kept, None);
+    }
+
+    /// What a rollback is planned from; none if the match does not wait for one.
+    pub fn rollback(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Option<Rollback> {
+        if !self.upgrade_watch.has_failed() {
+            return None;
+        }
+        let module = self.game.module().clone();
+        let saved = self.save_for(now_ms, &module, out).map(|portable| portable.saved);
+        (self.upgrade_watch).rollback(saved, self.game.encode_part(IncludeRing::No))
+    }
+
+    /// Whether nothing has happened since the plan was made.
+    pub fn fits(&self, plan: &RollbackPlan) -> bool {
+        self.upgrade_watch.has_failed() && !self.is_busy() && self.game.part().event_no() == plan.event_no
+    }
+
+    /// Puts the old version under the match again, by a plan that [fits](Self::fits).
+    ///
+    /// # Errors
+    /// Why the match keeps the new version.
+    pub fn roll_back(
+        &mut self,
+        now_ms: u64,
+        old: &Module,
+        plan: RollbackPlan,
+        out: &mut Vec<RoomEffect>,
+    ) -> Result<(), String> {
+        // It comes first, so that the timers and values which `load` sets are the ones that stay.
+        if let Some(amendment) = plan.amendment {
+            self.apply(now_ms, Event::Amend(Box::new(amendment)), out);
+        }
+        let failed = self.config.version.clone();
+        self.switch(now_ms, old, plan.saved)?;
+        let (level, version) = (LogLevel::Warn, &self.config.version);
+        let line = format!(
+            "version {failed} kept failing, and the match has returned to {version}: {}",
+            plan.how
+        );
+        out.push(RoomEffect::trouble(TroubleKind::UpgradeFailed, &line));
+        out.push(RoomEffect::Log { level, line });
+        self.end_watch(now_ms, UpgradeState::Returned, Some(plan.how));
+        self.retries = Retries::default();
+        self.handle_results(now_ms, None, out);
+        self.run_follow_ups(now_ms, out);
+        // The store has a state of the new version, which the old one may not load after a restart.
+        self.save_last(now_ms, out);
+        Ok(())
+    }
+
+    /// The match cannot be rolled back, and plays on under the new version.
+    pub fn stay(&mut self, now_ms: u64, why: String, out: &mut Vec<RoomEffect>) {
+        if self.upgrade_watch.has_failed() {
+            let (level, version) = (LogLevel::Error, &self.config.version);
+            let line = format!("version {version} keeps failing, and the match cannot return to the one before: {why}");
+            out.push(RoomEffect::trouble(TroubleKind::UpgradeFailed, &line));
+            out.push(RoomEffect::Log { level, line });
+            self.end_watch(now_ms, UpgradeState::Stuck, Some(why));
+        }
+    }
+}
+
+fn progress_of<'a>(life: &'a Lifecycle, saving: &Saving, watch: &'a UpgradeWatch) -> Progress<'a> {
+    Progress {
+        saved_event: saving.schedule().map_or(0, SaveSchedule::saved_event),
+        end: life.end(),
+        upgrade: watch.last(),
     }
 }

@@ -1,21 +1,25 @@
 //! Saving a room to the store, as either the state that its `save` returns, or an image of its memory.
 //!
 //! A state is small and any version can load it, so it is preferred. Images take its place while `save` fails, returns nothing or is
-//! slow, and one is added when the node stops. Pure as the room is, except that it reads the processor time of `save`; that decides no
-//! event's outcome.
+//! slow, and one is added when the node stops. Pure: the room calls `save`, and this part decides when, and what is stored.
 
 #![deny(clippy::disallowed_methods)]
+
+pub(super) mod repeats;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use rookery_ownership::save_schedule::SaveSchedule;
 use rookery_protocol::Digest;
-use rookery_runtime::matches::event::{Event, TrapKind};
-use rookery_runtime::matches::machine::{IncludeRing, LogLevel};
-use rookery_runtime::wasm::{Image, thread_cpu_time};
+use rookery_runtime::matches::machine::{Failure, IncludeRing, LogLevel, Match};
+use rookery_runtime::matches::part::HostPart;
+use rookery_runtime::wasm::Image;
 
-use super::{Phase, Room, RoomEffect, SavedImage, SavedState};
+use self::repeats::Repeats;
+use super::config::RoomConfig;
+use super::effect::{RoomEffect, SavedImage, SavedState};
 
 /// A `save` that takes longer holds up its match for more than an image of some MiB does.
 const SLOW_SAVE: Duration = Duration::from_millis(25);
@@ -48,7 +52,7 @@ pub struct SaveHealth {
 
 /// How a room is saved at present.
 #[derive(Debug, Default)]
-pub(super) struct SaveMode {
+struct SaveMode {
     health: SaveHealth,
     is_health_changed: bool,
     /// Set while images are stored.
@@ -89,44 +93,147 @@ impl SaveMode {
     }
 }
 
-impl Room {
-    /// Whether the match is being saved, and how.
-    pub fn save_health(&self) -> SaveHealth {
-        self.save_mode
-            .as_ref()
-            .map(|mode| mode.health.clone())
-            .unwrap_or_default()
+/// The saves of one match.
+#[derive(Debug)]
+pub(super) struct Saving {
+    /// None if the match is never saved.
+    schedule: Option<SaveSchedule>,
+    /// None before the first save.
+    mode: Option<Box<SaveMode>>,
+    repeats: Repeats,
+}
+
+/// The result of a call of `save`.
+pub(super) struct SaveCall {
+    /// The state, or why there is none.
+    pub(super) state: Result<Bytes, String>,
+    /// Processor time.
+    pub(super) took: Duration,
+}
+
+impl Saving {
+    /// The saves of a match of which the store has the events up to `saved_event`.
+    pub(super) fn new(part: &HostPart, config: &RoomConfig, saved_event: u64) -> Self {
+        Self {
+            schedule: (config.save_every_ms).map(|every_ms| SaveSchedule::new(every_ms, saved_event)),
+            mode: None,
+            repeats: Repeats::new(part.now_ms()),
+        }
     }
 
-    /// Whether [`Room::save_health`] has changed since the last call.
-    pub fn take_save_health_changed(&mut self) -> bool {
-        let mode = self.save_mode.as_mut();
-        mode.is_some_and(|mode| std::mem::take(&mut mode.is_health_changed))
+    /// When the match is to be saved; none if it never is.
+    pub(super) fn schedule(&self) -> Option<&SaveSchedule> {
+        self.schedule.as_ref()
     }
 
-    /// When the next timer of a match without ticks is due.
-    pub fn quiet_until_unix_ms(&self) -> Option<u64> {
-        self.game.part().quiet_until_unix_ms()
+    pub(super) fn health(&self) -> SaveHealth {
+        self.mode.as_ref().map(|mode| mode.health.clone()).unwrap_or_default()
+    }
+
+    pub(super) fn take_health_changed(&mut self) -> bool {
+        (self.mode.as_mut()).is_some_and(|mode| std::mem::take(&mut mode.is_health_changed))
+    }
+
+    /// Whether images are stored in place of states.
+    pub(super) fn uses_images(&self) -> bool {
+        self.mode.as_ref().is_some_and(|mode| mode.retry.is_some())
+    }
+
+    /// Whether `save` is not to be called for now, because images have replaced it.
+    pub(super) fn skips_call(&self, now_ms: u64, part: &HostPart) -> bool {
+        let retry = self.mode.as_ref().and_then(|mode| mode.retry);
+        retry.is_some_and(|retry| retry.digest == part.start().digest && now_ms < retry.at_ms)
+    }
+
+    /// Stores the state that `save` has returned, or an image in its place. No image is taken unless the room `is_running`.
+    pub(super) fn store(
+        &mut self,
+        now_ms: u64,
+        game: &mut Match,
+        config: &RoomConfig,
+        is_running: bool,
+        SaveCall { state, took }: SaveCall,
+        out: &mut Vec<RoomEffect>,
+    ) {
+        let why = match &state {
+            Err(why) => format!("its `save` fails: {why}"),
+            Ok(state) if state.is_empty() => "its `save` returns nothing".to_owned(),
+            Ok(_) if took > SLOW_SAVE => format!("its `save` takes {} ms", took.as_millis()),
+            Ok(state) => return self.store_state(now_ms, game, state.clone(), took, out),
+        };
+        let has_state = state.as_ref().is_ok_and(|state| !state.is_empty());
+        let image = is_running.then(|| take_image(game)).flatten();
+        let image = image.filter(|image| !has_state || pause_ms(image, config) <= IMAGES_FOR_SLOW_SAVE_EVERY_MS);
+        match (image, state) {
+            (Some(image), state) => {
+                self.mode().use_images(now_ms, game.part().start().digest, &why);
+                if let Ok(state) = state {
+                    // For the record of the match, and for versions that read no images.
+                    out.push(RoomEffect::SaveBeside(saved_state(game, state)));
+                }
+                self.store_image(now_ms, game, config, image, out);
+            }
+            (None, Ok(state)) => self.store_state(now_ms, game, state, took, out),
+            (None, Err(_)) => {
+                self.mode().use_states();
+                self.mode()
+                    .set_unsaved(Some(&format!("no image can be taken of it, and {why}")));
+                if let Some(schedule) = &mut self.schedule {
+                    schedule.failed(now_ms);
+                }
+            }
+        }
+    }
+
+    fn store_state(&mut self, now_ms: u64, game: &mut Match, state: Bytes, took: Duration, out: &mut Vec<RoomEffect>) {
+        let slow_ms = if took > SLOW_SAVE { took.as_millis() as u64 } else { 0 };
+        self.mode().use_states();
+        self.begin(now_ms, game.part(), slow_ms * TIME_PER_SAVE_TIME);
+        out.push(RoomEffect::Save(saved_state(game, state)));
+    }
+
+    pub(super) fn store_image(
+        &mut self,
+        now_ms: u64,
+        game: &mut Match,
+        config: &RoomConfig,
+        image: Image,
+        out: &mut Vec<RoomEffect>,
+    ) {
+        self.begin(now_ms, game.part(), pause_ms(&image, config));
+        let (event, part) = (game.part().event_no(), game.encode_part(IncludeRing::No));
+        out.push(RoomEffect::SaveImage(Box::new(SavedImage { event, image, part })));
+    }
+
+    /// Stores the state of a match that has ended, so that its result can be looked up.
+    pub(super) fn store_final(&mut self, now_ms: u64, game: &mut Match, state: Bytes, out: &mut Vec<RoomEffect>) {
+        if let Some(schedule) = &mut self.schedule {
+            schedule.began(now_ms, game.part().event_no());
+            out.push(RoomEffect::Save(saved_state(game, state)));
+        }
+    }
+
+    /// Begins a save. The next one comes no sooner than after `pause_ms`.
+    fn begin(&mut self, now_ms: u64, part: &HostPart, pause_ms: u64) {
+        if let Some(schedule) = &mut self.schedule {
+            schedule.began(now_ms, part.event_no());
+            schedule.postpone(now_ms, pause_ms);
+        }
+        self.mode().began_ms = now_ms;
+        self.repeats.save_began(part);
     }
 
     /// The current save has ended.
-    pub fn saved(&mut self, written: bool) {
-        if let Some(saving) = &mut self.saving {
-            saving.ended(written);
+    pub(super) fn ended(&mut self, written: bool) {
+        if let Some(schedule) = &mut self.schedule {
+            schedule.ended(written);
             self.repeats.save_ended(written);
         }
     }
 
-    /// The database has lost writes, so the match is saved again although nothing may have happened in it.
-    pub fn doubt_saves(&mut self) {
-        if let Some(saving) = &mut self.saving {
-            saving.doubt();
-        }
-    }
-
     /// Notes for operators how the current save has ended.
-    pub fn note_saved(&mut self, now_ms: u64, written: bool) {
-        let Some(mode) = &mut self.save_mode else { return };
+    pub(super) fn note_health(&mut self, now_ms: u64, written: bool) {
+        let Some(mode) = &mut self.mode else { return };
         let is_late = now_ms > mode.began_ms + LATE_MS;
         mode.set_unsaved(match (written, is_late) {
             (false, _) => Some("the database did not take its last save"),
@@ -135,136 +242,54 @@ impl Room {
         });
     }
 
-    /// Saves the match before its node stops, if it has changed since the last save.
-    pub fn save_last(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        let event_no = self.game.part().event_no();
-        if self.phase == Phase::Running && self.saving.as_ref().is_some_and(|saving| saving.lacks(event_no)) {
-            self.save_now(now_ms, out);
+    /// Has the match saved again, although nothing may have happened in it.
+    pub(super) fn doubt(&mut self) {
+        if let Some(schedule) = &mut self.schedule {
+            schedule.doubt();
         }
     }
 
-    /// Stores an image before the node stops, unless the last save was one. It also holds what `save` leaves out.
-    pub fn save_last_image(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        let has_one = self.save_mode.as_ref().is_some_and(|mode| mode.retry.is_some());
-        if self.saving.is_some()
-            && !has_one
-            && let Some(image) = self.take_image()
-        {
-            self.store_image(now_ms, image, out);
-        }
-    }
-
-    pub(super) fn save_now(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        let digest = self.game.part().start().digest;
-        let retry = self.mode().retry;
-        // A state would not hold the rest of `start`.
-        if (self.is_starting() || retry.is_some_and(|retry| retry.digest == digest && now_ms < retry.at_ms))
-            && let Some(image) = self.take_image()
-        {
-            return self.store_image(now_ms, image, out);
-        }
-        let (state, took) = self.call_save(now_ms, out);
-        let why = match &state {
-            Err(why) => format!("its `save` fails: {why}"),
-            Ok(state) if state.is_empty() => "its `save` returns nothing".to_owned(),
-            Ok(_) if took > SLOW_SAVE => format!("its `save` takes {} ms", took.as_millis()),
-            Ok(state) => {
-                self.mode().use_states();
-                return self.store_state(now_ms, state.clone(), took, out);
-            }
-        };
-        let has_state = state.as_ref().is_ok_and(|state| !state.is_empty());
-        let image = self.take_image();
-        let image = image.filter(|image| !has_state || self.pause_ms(image) <= IMAGES_FOR_SLOW_SAVE_EVERY_MS);
-        match (image, state) {
-            (Some(image), state) => {
-                self.mode().use_images(now_ms, digest, &why);
-                if let Ok(state) = state {
-                    // For the record of the match, and for versions that read no images.
-                    let (event, part) = (self.game.part().event_no(), self.game.encode_part(IncludeRing::No));
-                    out.push(RoomEffect::SaveBeside(Box::new(SavedState { event, state, part })));
-                }
-                self.store_image(now_ms, image, out);
-            }
-            (None, Ok(state)) => {
-                self.mode().use_states();
-                self.store_state(now_ms, state, took, out);
-            }
-            (None, Err(_)) => {
-                self.mode().use_states();
-                self.mode()
-                    .set_unsaved(Some(&format!("no image can be taken of it, and {why}")));
-                if let Some(saving) = &mut self.saving {
-                    saving.failed(now_ms);
-                }
-            }
-        }
-    }
-
-    /// Returns the state or why there is none, and the processor time of the call.
-    fn call_save(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> (Result<Bytes, String>, Duration) {
-        let (before, cut_cost, began) = (out.len(), self.counts.cut_cost, thread_cpu_time());
-        self.apply(now_ms, Event::Save, out);
-        let took = thread_cpu_time().saturating_sub(began);
-        if let Some(state) = self.applied.saved.take() {
-            return (Ok(state), took);
-        }
-        let failure = self.applied.failure.as_ref();
-        // A trap is how `save` refuses. That is rare by now, and must not send an honest match to the slow thread.
-        if failure.is_some_and(|failure| failure.kind == TrapKind::Trap) {
-            self.counts.cut_cost = cut_cost;
-        }
-        let logged = out[before..].iter().rev().find_map(|effect| match effect {
-            RoomEffect::Log {
-                level: LogLevel::Error,
-                line,
-            } => Some(line.clone()),
-            _ => None,
-        });
-        let words = logged.or_else(|| failure.map(ToString::to_string));
-        (Err(one_line(&words.unwrap_or_default())), took)
-    }
-
-    /// The image of a running match. It becomes the base of the match's history, with which it shares its pages.
-    fn take_image(&mut self) -> Option<Image> {
-        if self.phase != Phase::Running || self.match_end.is_some() || !self.game.is_running() {
-            return None;
-        }
-        self.game.renew_base();
-        self.game.history()?.image().cloned()
-    }
-
-    fn store_state(&mut self, now_ms: u64, state: Bytes, took: Duration, out: &mut Vec<RoomEffect>) {
-        let slow_ms = if took > SLOW_SAVE { took.as_millis() as u64 } else { 0 };
-        let (event, part) = self.begin_save(now_ms, slow_ms * TIME_PER_SAVE_TIME);
-        out.push(RoomEffect::Save(Box::new(SavedState { event, state, part })));
-    }
-
-    fn store_image(&mut self, now_ms: u64, image: Image, out: &mut Vec<RoomEffect>) {
-        let (event, part) = self.begin_save(now_ms, self.pause_ms(&image));
-        out.push(RoomEffect::SaveImage(Box::new(SavedImage { event, image, part })));
-    }
-
-    /// Returns the last event and the host's part. The next save comes no sooner than after `pause_ms`.
-    fn begin_save(&mut self, now_ms: u64, pause_ms: u64) -> (u64, Bytes) {
-        let event = self.game.part().event_no();
-        if let Some(saving) = &mut self.saving {
-            saving.began(now_ms, event);
-            saving.postpone(now_ms, pause_ms);
-        }
-        self.mode().began_ms = now_ms;
-        self.repeats.save_began(self.game.part());
-        (event, self.game.encode_part(IncludeRing::No))
-    }
-
-    /// How long this image uses up the match's share of the store.
-    fn pause_ms(&self, image: &Image) -> u64 {
-        image.bytes() as u64 * 1_000 / self.config.image_bytes_per_s.max(1)
+    /// Has the store forget the effects that nobody can repeat, if that is due.
+    pub(super) fn forget_effects(&mut self, part: &HostPart, out: &mut Vec<RoomEffect>) {
+        let before = self.repeats.take_forgettable(part, self.schedule.is_some());
+        out.extend(before.map(|before| RoomEffect::Forget { before }));
     }
 
     fn mode(&mut self) -> &mut SaveMode {
-        self.save_mode.get_or_insert_default()
+        self.mode.get_or_insert_default()
     }
+}
+
+/// The image of a match, unless that is over. It becomes the base of the match's history, with which it shares its pages.
+pub(super) fn take_image(game: &mut Match) -> Option<Image> {
+    if !game.is_running() {
+        return None;
+    }
+    game.renew_base();
+    game.history()?.image().cloned()
+}
+
+fn saved_state(game: &mut Match, state: Bytes) -> Box<SavedState> {
+    let (event, part) = (game.part().event_no(), game.encode_part(IncludeRing::No));
+    Box::new(SavedState { event, state, part })
+}
+
+/// How long this image uses up the match's share of the store.
+fn pause_ms(image: &Image, config: &RoomConfig) -> u64 {
+    image.bytes() as u64 * 1_000 / config.image_bytes_per_s.max(1)
+}
+
+/// Why a `save` with these effects has returned no state: the last error that it logged, or else its failure.
+pub(super) fn why_unsaved(effects: &[RoomEffect], failure: Option<&Failure>) -> String {
+    let logged = effects.iter().rev().find_map(|effect| match effect {
+        RoomEffect::Log {
+            level: LogLevel::Error,
+            line,
+        } => Some(line.clone()),
+        _ => None,
+    });
+    let words = logged.or_else(|| failure.map(ToString::to_string));
+    one_line(&words.unwrap_or_default())
 }
 
 /// An error's text without its stack, whose lines are indented.

@@ -1,29 +1,28 @@
-//! When a room has something to do, and what it does then.
+//! When a room has something to do, and what it does then: deadlines, timers, the tick with its paced inputs, and saves.
 //!
-//! Pure, as the room is.
+//! Pure as the room is, except that it reads the processor time of `save`. That decides no event's outcome.
 
 #![deny(clippy::disallowed_methods)]
 
+use rookery_protocol::Seat;
 use rookery_protocol::client::LeaveReason;
 use rookery_protocol::trouble::TroubleKind;
-use rookery_protocol::{PlayerId, Seat};
+use rookery_runtime::matches::event::{EndReason, Event, Topic, TrapKind};
 use rookery_runtime::matches::machine::LogLevel;
-
-use super::{Phase, Room, RoomEffect};
-use crate::stream::Stream;
-use rookery_runtime::matches::event::{EndReason, Event, Topic};
 use rookery_runtime::prefetch::Region;
+use rookery_runtime::wasm::thread_cpu_time;
 
-/// How long a match that is over answers gateways that have not confirmed its end.
-const OVER_FOR_MS: u64 = 10_000;
+use super::saving::{self, SaveCall, SaveHealth};
+use super::{Room, RoomEffect};
+use crate::stream::Stream;
 
 impl Room {
     /// When [`Room::wake`] must be called, if no event comes before.
     pub fn next_wake_ms(&self) -> Option<u64> {
         let due_ms = self.due_ms()?;
-        Some(match self.phase {
-            Phase::Running => due_ms.max(self.throttled_until_ms),
-            Phase::Starting | Phase::Over { .. } => due_ms,
+        Some(match self.life.is_running() {
+            true => due_ms.max(self.throttled_until_ms),
+            false => due_ms,
         })
     }
 
@@ -34,45 +33,33 @@ impl Room {
 
     /// When the room has something to do, whether or not the match is throttled.
     fn due_ms(&self) -> Option<u64> {
+        let part = self.game.part();
         if self.is_busy() {
-            return Some(self.game.part().now_ms());
+            return Some(part.now_ms());
         }
-        match self.phase {
-            Phase::Starting => None,
-            Phase::Over { since_ms } => {
-                let next = match self.has_mail() {
-                    true => self.mail_due_ms(),
-                    false => self.is_end_reported.then_some(since_ms + OVER_FOR_MS),
-                };
-                next.into_iter()
-                    .chain(self.end_due_ms())
-                    .chain(self.end_held_until_ms)
-                    .min()
-            }
-            Phase::Running => {
-                let part = self.game.part();
-                let grace = part.first_away_since_ms().map(|since_ms| since_ms + self.grace_ms);
-                let grace = grace.map(|until_ms| until_ms.max(self.seats_held_until_ms));
-                let empty = self
-                    .empty_after_ms
-                    .and_then(|after_ms| self.empty_since_ms.map(|since_ms| since_ms + after_ms));
-                let save = self.saving.as_ref().and_then(|saving| saving.due_ms(part.event_no()));
-                let save = save.filter(|_| !self.is_starting());
-                let reserved = part.reservations().iter();
-                let reserved = reserved
-                    .filter_map(|invitee| self.reservation_ends_ms(invitee.player))
-                    .min();
-                let tick = part.next_tick_ms().map(|due_ms| self.tick_pace.not_before(due_ms));
-                let play = part.next_timer_ms().into_iter().chain(tick).min();
-                let play = play.filter(|_| !part.is_finishing());
-                let (empty, mail) = (empty.filter(|_| !part.is_finishing()), self.mail_due_ms());
-                [play, grace, empty, save, reserved, self.reclaim_by_ms, mail]
-                    .into_iter()
-                    .chain([self.watched_until_ms(), self.audience_due_ms()])
-                    .flatten()
-                    .min()
-            }
+        if !self.life.is_open() {
+            return None;
         }
+        if self.life.is_over() {
+            let next_ms = match self.mail.has_mail(part) {
+                true => self.post_due_ms(),
+                false => self.life.lingers_until_ms(),
+            };
+            return next_ms.into_iter().chain(self.life.due_ms(part)).min();
+        }
+        let tick_ms = part.next_tick_ms().map(|due_ms| self.tick_pace.not_before(due_ms));
+        let play_ms = part.next_timer_ms().into_iter().chain(tick_ms).min();
+        let save_ms = self.saving.schedule().and_then(|saves| saves.due_ms(part.event_no()));
+        let due = [
+            play_ms.filter(|_| !part.is_finishing()),
+            save_ms.filter(|_| !self.is_starting()),
+            self.grace.due_ms(part),
+            self.reservations.due_ms(part),
+            self.post_due_ms(),
+            self.upgrade_watch.due_ms(),
+            self.audience.due_ms(&self.game),
+        ];
+        due.into_iter().flatten().min()
     }
 
     /// Does what is due: seats whose grace period is over, the end of an empty match, timers, a tick, a save. Of each kind that
@@ -80,35 +67,29 @@ impl Room {
     /// comes before timers and the tick. The save comes last, and also after a tick that got the match throttled: that may happen
     /// with every tick.
     pub fn wake(&mut self, now_ms: u64, has_time: impl Fn() -> bool, out: &mut Vec<RoomEffect>) {
-        if self.phase == Phase::Starting || self.is_throttled(now_ms) || !self.drain_follow_ups(now_ms, &has_time, out)
-        {
+        if !self.life.is_open() || self.is_throttled(now_ms) || !self.drain_follow_ups(now_ms, &has_time, out) {
             return;
         }
-        self.expire_watch(now_ms);
-        if self.mail_due_ms().is_some_and(|due_ms| now_ms >= due_ms) {
-            self.wake_mail(now_ms, out);
+        let is_due = |due_ms: Option<u64>| due_ms.is_some_and(|due_ms| now_ms >= due_ms);
+        if is_due(self.upgrade_watch.due_ms()) {
+            self.keep_version(now_ms);
         }
-        self.report_end(now_ms, out);
-        if self.end_held_until_ms.is_some_and(|until_ms| now_ms >= until_ms) {
+        if is_due(self.post_due_ms()) {
+            self.wake_post(now_ms, out);
+        }
+        self.life.report_end(now_ms, self.game.part(), out);
+        if self.life.is_held_end_due(now_ms) {
             self.tell_end();
         }
-        if self.phase != Phase::Running || !self.drain_follow_ups(now_ms, &has_time, out) {
+        if !self.life.is_running() || !self.drain_follow_ups(now_ms, &has_time, out) {
             return;
         }
-        while now_ms >= self.seats_held_until_ms
-            && let Some(seat) = self.game.part().first_away_seat(now_ms.saturating_sub(self.grace_ms))
-        {
-            if self.phase != Phase::Running {
+        while let Some(seat) = self.grace.lapsed_seat(now_ms, self.game.part()) {
+            if !self.life.is_running() {
                 return;
             }
-            self.apply(
-                now_ms,
-                Event::Leave {
-                    seat,
-                    reason: LeaveReason::TimedOut,
-                },
-                out,
-            );
+            let reason = LeaveReason::TimedOut;
+            self.apply(now_ms, Event::Leave { seat, reason }, out);
             if !self.drain_follow_ups(now_ms, &has_time, out) {
                 return;
             }
@@ -116,27 +97,27 @@ impl Room {
                 break;
             }
         }
-        if self.reclaim_by_ms.is_some_and(|by_ms| now_ms >= by_ms) {
-            self.reclaim_by_ms = None;
+        if self.grace.take_reclaim_due(now_ms) {
             self.mark_unclaimed_away(now_ms, out);
         }
-        self.expire_reservations(now_ms, out);
-        if let (Some(after_ms), Some(since_ms)) = (self.empty_after_ms, self.empty_since_ms)
-            && now_ms >= since_ms + after_ms
-            && !self.game.part().is_finishing()
-        {
+        for player in self.reservations.expired(now_ms, self.game.part()) {
+            if self.life.is_running() {
+                self.withdraw_invitation(now_ms, player, LeaveReason::TimedOut, out);
+            }
+        }
+        if is_due(self.grace.empty_until_ms(self.game.part())) {
             self.end(now_ms, EndReason::Empty, out);
         }
-        self.wake_audience(now_ms, out);
+        if let Some(watchers) = self.audience.wake(now_ms, &self.game) {
+            let topic = Topic::Audience { watchers };
+            self.external_event(now_ms, Event::Signal { topic }, out);
+        }
         self.play_due(now_ms, &has_time, out);
         let event_no = self.game.part().event_no();
-        if self.phase == Phase::Running
+        if self.life.is_running()
             && !self.is_busy()
             && !self.is_starting()
-            && self
-                .saving
-                .as_ref()
-                .is_some_and(|saving| saving.is_due(now_ms, event_no))
+            && (self.saving.schedule()).is_some_and(|saves| saves.is_due(now_ms, event_no))
         {
             self.save_now(now_ms, out);
         }
@@ -144,14 +125,14 @@ impl Room {
 
     /// Timers, paced inputs and the tick.
     fn play_due(&mut self, now_ms: u64, has_time: &impl Fn() -> bool, out: &mut Vec<RoomEffect>) {
-        if self.phase != Phase::Running || !self.drain_follow_ups(now_ms, has_time, out) {
+        if !self.life.is_running() || !self.drain_follow_ups(now_ms, has_time, out) {
             return;
         }
         while !self.game.part().is_finishing()
             && let Some(id) = self.game.part().due_timer(now_ms)
         {
             self.apply(now_ms, Event::Timer { id }, out);
-            if !self.drain_follow_ups(now_ms, has_time, out) || self.phase != Phase::Running {
+            if !self.drain_follow_ups(now_ms, has_time, out) || !self.life.is_running() {
                 return;
             }
             // A thousand timers may be due at once, and each may use up the time of a whole call.
@@ -164,15 +145,16 @@ impl Room {
             && now_ms >= self.tick_pace.not_before(due.due_ms)
             && self.apply_paced(now_ms, due.due_ms, has_time, out)
         {
-            if self.tick_ms > 0 && now_ms >= due.due_ms + self.tick_ms {
+            let hz = self.game.part().start().tick_hz;
+            let tick_ms = u64::from(1_000u32.checked_div(hz).unwrap_or(0));
+            if tick_ms > 0 && now_ms >= due.due_ms + tick_ms {
                 self.counts.ticks_late += 1;
-                self.counts.ticks_skipped += (now_ms - due.due_ms) / self.tick_ms;
+                self.counts.ticks_skipped += (now_ms - due.due_ms) / tick_ms;
             }
             self.counts.tick_late_ms = Some(now_ms.saturating_sub(due.due_ms));
-            let at_ms = self.tick_time_ms(now_ms);
+            let at_ms = self.inputs.tick_time_ms(now_ms, self.game.part());
             let elapsed_ms = due.elapsed_ms.saturating_sub((now_ms - at_ms) as u32);
             self.apply(at_ms, Event::Tick { elapsed_ms }, out);
-            let hz = self.game.part().start().tick_hz;
             if let Some((level, line)) = self.tick_pace.ticked(now_ms, self.applied.cpu, hz) {
                 out.extend((level == LogLevel::Warn).then(|| RoomEffect::trouble(TroubleKind::SlowTicks, &line)));
                 out.push(RoomEffect::Log { level, line });
@@ -181,10 +163,32 @@ impl Room {
         }
     }
 
+    /// Applies the paced inputs of the tick that is due, while there is time and at least one. Returns whether the tick may begin.
+    fn apply_paced(
+        &mut self,
+        now_ms: u64,
+        due_ms: u64,
+        has_time: &impl Fn() -> bool,
+        out: &mut Vec<RoomEffect>,
+    ) -> bool {
+        while let Some(due) = self.inputs.next_due(now_ms, due_ms, &mut self.streams) {
+            let at_ms = self.inputs.tick_time_ms(now_ms, self.game.part());
+            self.apply_due(at_ms, due, out);
+            if !self.drain_follow_ups(at_ms, has_time, out)
+                || !self.life.is_running()
+                || self.game.part().is_finishing()
+                || !has_time()
+            {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Marks players as away whose seats no gateway has reclaimed.
     fn mark_unclaimed_away(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         let part = self.game.part();
-        let is_heard = |seat: Seat| self.streams.iter().any(|stream| stream.has(seat));
+        let is_heard = |seat: Seat| self.streams.of_seat(seat).is_some();
         let silent: Vec<Seat> = part
             .seats()
             .filter(|(seat, seated)| seated.player.is_some() && !is_heard(*seat))
@@ -195,52 +199,90 @@ impl Room {
         }
     }
 
-    /// Frees the seats of invited players who have not joined in time.
-    fn expire_reservations(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        let players: Vec<PlayerId> = self
-            .game
-            .part()
-            .reservations()
-            .iter()
-            .map(|invitee| invitee.player)
-            .filter(|player| {
-                self.reservation_ends_ms(*player)
-                    .is_some_and(|until_ms| now_ms >= until_ms)
-            })
-            .collect();
-        for player in players {
-            if self.phase != Phase::Running {
-                return;
-            }
-            self.withdraw_invitation(now_ms, player, LeaveReason::TimedOut, out);
-        }
-    }
-
-    /// An invited player does not join: the seat is free for others, and the match logic is signalled.
-    pub(super) fn withdraw_invitation(
-        &mut self,
-        now_ms: u64,
-        player: PlayerId,
-        reason: LeaveReason,
-        out: &mut Vec<RoomEffect>,
-    ) {
-        self.apply(now_ms, Event::Unreserve { player }, out);
-        self.run_follow_ups(now_ms, out);
-        if self.phase == Phase::Running && self.match_end.is_none() {
-            let topic = Topic::InviteeAbsent { player, reason };
-            self.apply(now_ms, Event::Signal { topic }, out);
-            self.run_follow_ups(now_ms, out);
-        }
-    }
-
     /// Whether the room may be dropped: the match is over, its mail has arrived, and all gateways have confirmed the
     /// end, or had the time to.
     pub fn is_done(&self, now_ms: u64) -> bool {
-        match self.phase {
-            Phase::Over { .. } if self.is_busy() || self.has_mail() || !self.is_end_reported => false,
-            Phase::Over { .. } if self.end_held_until_ms.is_some() => false,
-            Phase::Over { since_ms } => now_ms >= since_ms + OVER_FOR_MS || self.streams.iter().all(Stream::is_settled),
-            Phase::Starting | Phase::Running => false,
+        self.life.lingers_until_ms().is_some_and(|until_ms| {
+            let waits = self.is_busy() || self.mail.has_mail(self.game.part()) || self.life.is_end_held();
+            !waits && (now_ms >= until_ms || self.streams.iter().all(Stream::is_settled))
+        })
+    }
+
+    /// Saves the match before its node stops, if it has changed since the last save.
+    pub fn save_last(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
+        let event_no = self.game.part().event_no();
+        if self.life.is_running() && self.saving.schedule().is_some_and(|saves| saves.lacks(event_no)) {
+            self.save_now(now_ms, out);
         }
+    }
+
+    /// Stores an image before the node stops, unless the last save was one. It also holds what `save` leaves out.
+    pub fn save_last_image(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
+        if self.saving.schedule().is_some() && !self.saving.uses_images() {
+            self.save_image(now_ms, out);
+        }
+    }
+
+    pub(super) fn save_now(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
+        // A state would not hold the rest of `start`.
+        let wants_image = self.is_starting() || self.saving.skips_call(now_ms, self.game.part());
+        if wants_image && self.save_image(now_ms, out) {
+            return;
+        }
+        let call = self.call_save(now_ms, out);
+        (self.saving).store(now_ms, &mut self.game, &self.config, self.life.is_running(), call, out);
+    }
+
+    /// Stores an image. Returns false if none can be taken.
+    fn save_image(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> bool {
+        let image = self.life.is_running().then(|| saving::take_image(&mut self.game));
+        let Some(image) = image.flatten() else { return false };
+        (self.saving).store_image(now_ms, &mut self.game, &self.config, image, out);
+        true
+    }
+
+    fn call_save(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> SaveCall {
+        let (before, cut_cost, began) = (out.len(), self.counts.cut_cost, thread_cpu_time());
+        self.apply(now_ms, Event::Save, out);
+        let took = thread_cpu_time().saturating_sub(began);
+        let state = self.applied.saved.take().ok_or_else(|| {
+            let failure = self.applied.failure.as_ref();
+            // A trap is how `save` refuses. That is rare by now, and must not send an honest match to the slow thread.
+            if failure.is_some_and(|failure| failure.kind == TrapKind::Trap) {
+                self.counts.cut_cost = cut_cost;
+            }
+            saving::why_unsaved(&out[before..], failure)
+        });
+        SaveCall { state, took }
+    }
+
+    /// The current save has ended.
+    pub fn saved(&mut self, written: bool) {
+        self.saving.ended(written);
+    }
+
+    /// Notes for operators how the current save has ended.
+    pub fn note_saved(&mut self, now_ms: u64, written: bool) {
+        self.saving.note_health(now_ms, written);
+    }
+
+    /// The database has lost writes, so the match is saved again although nothing may have happened in it.
+    pub fn doubt_saves(&mut self) {
+        self.saving.doubt();
+    }
+
+    /// Whether the match is being saved, and how.
+    pub fn save_health(&self) -> SaveHealth {
+        self.saving.health()
+    }
+
+    /// Whether [`Room::save_health`] has changed since the last call.
+    pub fn take_save_health_changed(&mut self) -> bool {
+        self.saving.take_health_changed()
+    }
+
+    /// When the next timer of a match without ticks is due.
+    pub fn quiet_until_unix_ms(&self) -> Option<u64> {
+        self.game.part().quiet_until_unix_ms()
     }
 }

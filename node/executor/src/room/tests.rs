@@ -6,7 +6,10 @@ mod blame;
 mod effects;
 mod ending;
 mod images;
+mod invited;
+mod mail;
 mod paced;
+mod parts;
 mod replicated;
 mod returning;
 mod senders;
@@ -23,7 +26,8 @@ use rookery_runtime::matches::part::{HostPart, StartRecord};
 use rookery_runtime::wasm::{Engine, EngineConfig, Module};
 use rookery_test_guest::Guest;
 
-use super::resume::RECLAIMED_WITHIN_MS;
+use super::admission::holds_seat;
+use super::grace::RECLAIMED_WITHIN_MS;
 use super::*;
 
 fn keeper() -> &'static Module {
@@ -77,7 +81,10 @@ fn room() -> Room {
 }
 
 fn room_of(module: &Module) -> Room {
-    let start = StartRecord::new(MatchId::from_u128(7), module, 1, 0);
+    room_with(module, StartRecord::new(MatchId::from_u128(7), module, 1, 0))
+}
+
+fn room_with(module: &Module, start: StartRecord) -> Room {
     let game = Match::create(module, start).unwrap();
     let mut room = Room::new(game, config(1));
     let mut out = Vec::new();
@@ -186,7 +193,7 @@ fn a_gateway_that_says_who_sits_there_is_told_where_they_go_on() {
     assert!(frame.items.iter().any(|item| {
         matches!(item, Item::Output(output) if output.seq > 1 << 40 && matches!(output.body, rookery_protocol::output::Body::Joined(_)))
     }));
-    assert!(room.holds_seat(seat, 1));
+    assert!(holds_seat(room.game().part(), seat, 1));
 }
 
 #[test]
@@ -195,7 +202,7 @@ fn a_connection_that_took_the_seat_after_the_save_has_it() {
     let seat = join(&mut room, "a", 1);
     let (mut room, _) = restored(&mut room);
     here(&mut room, "b", seat, 9, 1);
-    assert!(room.holds_seat(seat, 9));
+    assert!(holds_seat(room.game().part(), seat, 9));
     let held = room.game().part().seat(seat).unwrap().attachment.clone().unwrap();
     assert_eq!(held, attachment(9, "b"));
     // The connection before it is told that it was replaced.
@@ -221,7 +228,7 @@ fn a_seat_that_the_state_does_not_know_is_gone_and_whoever_sits_there_now_is_not
     let told = frames(&mut room);
     let old = told.iter().find(|(gateway, _)| *gateway == life("a").name).unwrap();
     assert_eq!(old.1.items, [Item::Gone { seat, attachment: 1 }]);
-    assert!(room.holds_seat(seat, 2));
+    assert!(holds_seat(room.game().part(), seat, 2));
     // Also a gateway that has a stream: another player's join may have opened it since.
     here(&mut room, "b", 77, 5, 5);
     let (seat, attachment) = (77, 5);
@@ -246,10 +253,12 @@ fn a_seat_of_which_nobody_says_anything_is_away_after_ten_seconds() {
 #[test]
 fn a_parked_room_takes_each_input_once_and_holds_its_seats_whatever_the_grace_period() {
     for (grace_ms, leaves_ms) in [(0, 30_000), (500, 30_000), (60_000, 70_000)] {
-        let mut before = room();
+        let mut start = StartRecord::new(MatchId::from_u128(7), keeper(), 1, 0);
+        start.grace_ms = grace_ms;
+        let mut before = room_with(keeper(), start);
         let seat = join(&mut before, "a", 1);
         let mut room = Room::new(before.into_game(), config(3));
-        (room.grace_ms, room.resumption) = (grace_ms, Some(Resumption::Copied));
+        room.life.resume(Resumption::Copied);
         let inputs = [1, 2, 1, 4].map(|n| UpBody::Input {
             seat,
             attachment: 1,
@@ -343,7 +352,7 @@ fn a_room_that_is_handed_over_goes_on_in_its_streams_where_they_were() {
         frame.last > said.last,
         "what the gateway had not confirmed, and what came since"
     );
-    assert!(next.holds_seat(seat, 1));
+    assert!(holds_seat(next.game().part(), seat, 1));
 }
 
 #[test]
@@ -364,7 +373,7 @@ fn an_upgraded_room_goes_on_in_its_streams_and_is_saved_by_the_new_version() {
     assert!(frame.items.iter().any(|item| {
         matches!(item, Item::Output(output) if matches!(&output.body, rookery_protocol::output::Body::Data { data } if data == "state"))
     }));
-    assert!(room.holds_seat(seat, 1));
+    assert!(holds_seat(room.game().part(), seat, 1));
     assert_eq!(&*room.config().version, "2.0.0");
     room.wake(6_000, || true, &mut out);
     assert_eq!(saved(&out).expect("an upgrade is an event").state, "newer");
@@ -571,7 +580,8 @@ fn a_room_whose_every_tick_is_cut_off_frees_seats_and_ends_when_it_is_empty() {
     let guest = Guest::new("looper").ticking(20).on("tick", "(loop $again (br $again))");
     let engine = Engine::new(EngineConfig::default()).unwrap();
     let mut room = room_of(&engine.compile(&guest.component()).unwrap());
-    room.empty_after_ms = Some(1_000);
+    room.config.empty_after_ms = Some(1_000);
+    room.grace.follow(&room.game, &room.config);
     let seat = join(&mut room, "a", 1);
     room.mark_away(0, seat, &mut Vec::new());
     let mut failed = 0;

@@ -8,7 +8,7 @@ pub(super) mod ending;
 use std::time::{Duration, Instant};
 
 use rookery_boxed::boxed;
-use rookery_cluster::player_search::{Answer, PlayerLocation, PlayerSearch, Step};
+use rookery_executor::player_search::{Answer, PlayerLocation, PlayerSearch, Step};
 use rookery_hosting::locate::Located;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest, Standing};
 use rookery_protocol::{MatchId, NodeName, PlayerId};

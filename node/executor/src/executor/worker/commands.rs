@@ -479,9 +479,7 @@ impl Worker {
                 if let Some(backup) = &backup {
                     // The backup's copy ends here.
                     room.begin_copying();
-                    room.set_older_copy(self.callbacks.replication().is_older(backup));
-                    room.set_copy_before_0_3(self.callbacks.replication().is_before_0_3(backup));
-                    room.set_copy_before_0_4(self.callbacks.replication().is_before_0_4(backup));
+                    room.set_releases([self.callbacks.replication().release_of(backup)]);
                 }
                 let slot = self.add_new(room, now_ms, metrics);
                 if let Some(owned) = &mut self.rooms[slot] {

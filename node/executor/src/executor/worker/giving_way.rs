@@ -6,7 +6,8 @@
 //! call runs on at a low priority. Then its callers find themselves in the stand-in, which has this one room in the same slot. They finish
 //! what they were doing, and the room is given back to its home, which has kept its commands meanwhile (`away.rs`).
 //!
-//! Invariant: the callers of a step keep nothing on their stack that concerns another room.
+//! Invariant: the callers of a step keep nothing on their stack that concerns another room. `everywhere.rs` gives way at each place
+//! that steps a room, and fails for a place that it does not reach.
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -71,6 +72,7 @@ impl Worker {
     }
 
     /// Steps a room that was taken from this slot. Afterwards this may be another worker, in which the slot is free for it too.
+    #[cfg_attr(test, track_caller)]
     pub(super) fn giving_way<T>(&mut self, slot: usize, owned: &mut Owned, step: impl FnOnce(&mut Room) -> T) -> T {
         let Some(mut home) = self.stand_in.take() else {
             return step(&mut owned.room);
@@ -87,6 +89,8 @@ impl Worker {
         };
         std::mem::swap(self, &mut *home);
         HOME.set(Some(Home::Here(home, stepped)));
+        #[cfg(test)]
+        everywhere::give_way_if_chosen(match_id, std::panic::Location::caller());
         let result = step(&mut owned.room);
         match HOME.take().expect("it was set above") {
             Home::Here(mut other, _) => {
@@ -154,5 +158,7 @@ fn give_way() {
     HOME.set(home);
 }
 
+#[cfg(test)]
+mod everywhere;
 #[cfg(test)]
 mod tests;

@@ -105,17 +105,6 @@ fn a_match_that_stops_asking_keeps_the_seats_that_it_has_reserved() {
 }
 
 #[test]
-fn nothing_is_reserved_while_a_node_of_0_1_0_has_the_copy() {
-    let mut room = room_of(asking());
-    room.set_older_copy(true);
-    let event_no = room.game().part().event_no();
-    assert_eq!(reserve(&mut room, 0, &[1]), Err(ErrorCode::MatchClosed));
-    assert_eq!(room.game().part().event_no(), event_no);
-    room.set_older_copy(false);
-    assert_eq!(reserve(&mut room, 0, &[1]), Ok(()));
-}
-
-#[test]
 fn a_copy_has_the_reservations_and_what_is_left_of_the_request() {
     let mut room = room_of(asking());
     room.begin_copying();

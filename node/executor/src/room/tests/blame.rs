@@ -1,7 +1,6 @@
 //! Players whose calls keep failing, beside players who are silent or fail too.
 
 use rookery_protocol::output::Body;
-use rookery_runtime::matches::journal::Records;
 
 use super::versions::{Played, compiled};
 use super::*;
@@ -58,7 +57,7 @@ fn a_sender_of_failing_inputs_is_slowed_down_and_each_input_is_answered_at_once(
     assert_eq!(reasons(&mut played.room), answers);
     assert!(played.has_logged("seat 1 is slowed down for 3000 ms: 11 of their calls have failed"));
     assert_eq!(played.room.take_counts().players_slowed, 1);
-    assert_eq!(played.copy().0.failed_inputs.items(1).count(), 100);
+    assert_eq!(played.copy().0.inputs.failed().items(1).count(), 100);
     for n in 1..=100 {
         input(&mut played.room, "a", 1, n, None, b"!");
     }
@@ -69,30 +68,6 @@ fn a_sender_of_failing_inputs_is_slowed_down_and_each_input_is_answered_at_once(
     played.advance(3_000);
     played.send(".");
     assert_eq!(played.room.game().part().outbox().len(), 1);
-}
-
-#[test]
-fn with_a_copy_on_0_3_the_inputs_wait_and_the_records_are_its_own() {
-    let mut room = pair(&guest()).room;
-    room.set_copy_before_0_4(true);
-    let last_n = |room: &Room| room.game().part().seat(1).unwrap().last_n;
-    for now_ms in (0..=120_000).step_by(100) {
-        let applied = last_n(&room);
-        for n in applied + 1..applied + 4 {
-            let body = UpBody::Input {
-                seat: 1,
-                attachment: 1,
-                n,
-                id: None,
-                data: "!".into(),
-            };
-            say(&mut room, now_ms, "a", body);
-        }
-    }
-    assert_eq!((room.match_end(), last_n(&room)), (None, 51));
-    assert!(!(items(&frames(&mut room), "a").iter()).any(|item| matches!(item, Item::Resend { .. })));
-    let mut records = Records::read(room.take_changes(120_000).unwrap().1.journal).unwrap();
-    assert!(!records.any(|record| matches!(record.unwrap().event, Event::Amend(_))));
 }
 
 #[test]

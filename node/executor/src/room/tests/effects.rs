@@ -3,8 +3,8 @@
 use rookery_protocol::peer::Receipt;
 
 use super::*;
-use crate::room::apply::MAIL_BEFORE_END_MS;
-use crate::room::repeats::FORGET_EVERY_MS;
+use crate::room::lifecycle::MAIL_BEFORE_END_MS;
+use crate::room::saving::repeats::FORGET_EVERY_MS;
 
 /// Claims a name when it is loaded, and says a line for each message. A message with a payload also has it write to `post`, and finish.
 fn clerk() -> &'static Module {
@@ -114,7 +114,7 @@ fn nothing_is_forgotten_that_the_save_in_the_store_would_repeat() {
 #[test]
 fn a_match_that_is_never_saved_has_all_before_its_outbox_forgotten() {
     let mut room = seated();
-    room.saving = None;
+    room.saving = Saving::new(room.game.part(), &RoomConfig::of_tests(life("owner").name, 1), 0);
     let [answered, open] = [0, 1].map(|now_ms| performed(&input(&mut room, now_ms, ""))[0]);
     room.answer(1, answered, None, &mut Vec::new());
     assert_eq!(forgotten(&input(&mut room, FORGET_EVERY_MS, "")), Some(open));

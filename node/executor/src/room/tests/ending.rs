@@ -80,15 +80,6 @@ fn a_last_call_is_heard_before_the_end_may_state_an_outcome_and_transfers_nobody
 }
 
 #[test]
-fn a_backup_of_the_first_release_gets_no_last_call() {
-    let mut played = Played::of(&compiled(&scribe()));
-    played.room.set_older_copy(true);
-    played.send("1");
-    assert_eq!(written(&played.out), ["ended 1"]);
-    assert!(played.has_only_first_records() && played.has_logged("match.ending is left out"));
-}
-
-#[test]
 fn an_operator_learns_whether_the_signal_was_applied() {
     let signal = |guest: Guest| {
         let mut played = Played::of(&compiled(&guest));

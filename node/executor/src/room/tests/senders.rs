@@ -100,24 +100,11 @@ fn a_refusal_holds_after_a_take_over_and_under_a_version_that_takes_all() {
 }
 
 #[test]
-fn a_stranger_waits_while_a_backup_of_the_first_release_could_not_replay_its_refusal() {
-    let mut played = Played::of(&counting(tape("1").extra("accepts", "namespace")));
-    played.room.set_older_copy(true);
-    assert_eq!(deliver(&mut played.room, of("stranger", None)), (0, vec![]));
-    assert!(played.has_only_first_records());
-}
-
-#[test]
-fn only_a_module_that_asks_is_told_the_senders_and_only_as_its_backup_would_tell_it() {
+fn only_a_module_that_asks_is_told_the_senders() {
     let (asks, released) = (counting(tape("1").extra("sender", "module")), counting(tape("1")));
     // An id has 26 characters.
-    for (module, has_earlier_copy, told) in [
-        (&asks, false, [31, 2]),
-        (&asks, true, [31, 1]),
-        (&released, false, [26, 1]),
-    ] {
+    for (module, told) in [(&asks, [31, 2]), (&released, [26, 1])] {
         let mut played = Played::of(module);
-        played.room.set_copy_before_0_3(has_earlier_copy);
         deliver(&mut played.room, of("shop", None));
         assert_eq!(played.tape().as_bytes(), told);
         played.copy();

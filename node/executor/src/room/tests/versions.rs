@@ -6,11 +6,10 @@ use proptest::prelude::*;
 use rookery_protocol::Digest;
 use rookery_protocol::peer::UpgradeState;
 use rookery_protocol::peer::replication::{Changes, FORMAT, Snapshot};
-use rookery_runtime::matches::journal::Records;
 use rookery_test_guest::{TAPE_APPEND, breaking_tape, tape};
 
 use super::*;
-use crate::room::watch::{FAILURES_MAX, WATCHED_FOR_MS};
+use crate::room::upgrade_watch::{FAILURES_MAX, WATCHED_FOR_MS};
 
 fn engine() -> &'static Engine {
     static ENGINE: OnceLock<Engine> = OnceLock::new();
@@ -140,22 +139,6 @@ impl Played {
         assert_eq!(next.view().state_hash.unwrap(), self.room.view().state_hash.unwrap());
         next.release(self.now_ms, &mut out);
         (next, out)
-    }
-
-    /// Whether a node of 0.1.0 could replay all that the backup has got.
-    pub(super) fn has_only_first_records(&mut self) -> bool {
-        self.replicate();
-        let journals = self.changes.iter().map(|changes| changes.journal.clone());
-        let mut records = journals.flat_map(|journal| Records::read(journal).unwrap());
-        !records.any(|record| {
-            matches!(
-                record.unwrap().event,
-                Event::Amend(_)
-                    | Event::Signal {
-                        topic: Topic::MatchEnding { .. }
-                    }
-            )
-        })
     }
 
     pub(super) fn has_logged(&self, words: &str) -> bool {
@@ -300,19 +283,6 @@ fn the_next_owner_of_a_watched_match_rolls_it_back() {
 }
 
 #[test]
-fn a_backup_of_the_first_release_gets_only_records_that_it_knows_of_a_rollback() {
-    let mut played = Played::of(&compiled(&tape("1")));
-    played.room.set_older_copy(true);
-    let new = breaking_tape("2", 2).on("message", format!("{TAPE_APPEND} (call $publish_all @'new' @'0')"));
-    played.upgrade(&compiled(&new));
-    played.send("12");
-    assert!(played.advance(1_000));
-    assert!(played.roll_back().unwrap().contains("0.1.0"));
-    assert_eq!(played.tape(), "12");
-    assert!(played.has_only_first_records());
-}
-
-#[test]
 fn a_version_is_kept_after_a_few_failures_and_after_a_minute() {
     let mut played = Played::of(&compiled(&tape("1")));
     let picky = format!("(if (i32.eq (i32.load8_u (local.get $ptr)) (i32.const 57)) (then unreachable)) {TAPE_APPEND}");
@@ -390,17 +360,6 @@ fn a_timer_or_a_tick_that_failed_on_a_random_number_draws_another() {
 }
 
 #[test]
-fn random_numbers_are_not_skipped_for_a_backup_that_would_not_skip_them() {
-    let module = compiled(&tape("1").on("message", "(drop (call $bits)) unreachable"));
-    for has_earlier_copy in [true, false] {
-        let mut played = Played::of(&module);
-        played.room.set_copy_before_0_3(has_earlier_copy);
-        played.send("1");
-        assert_eq!(played.has_only_first_records(), has_earlier_copy);
-    }
-}
-
-#[test]
 fn a_rollback_draws_the_numbers_that_were_drawn_after_a_failed_call() {
     let picky = "(if (i32.eq (i32.load8_u (local.get $ptr)) (i32.const 57)) (then (drop (call $bits)) unreachable))";
     let [old, new] =
@@ -414,14 +373,6 @@ fn a_rollback_draws_the_numbers_that_were_drawn_after_a_failed_call() {
     assert_eq!(played.tape(), drawn);
 }
 
-#[test]
-fn a_failed_timer_is_not_set_again_for_a_backup_of_the_first_release() {
-    let mut played = Played::of(&metronome(200..201, true));
-    played.room.set_older_copy(true);
-    played.advance(1_000);
-    assert!(played.has_only_first_records() && played.has_logged("0.1.0"));
-}
-
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
@@ -430,7 +381,6 @@ proptest! {
     fn no_applied_input_is_lost_or_doubled_by_a_rollback(
         before in "[0-9]{0,3}",
         steps in prop::collection::vec(("[0-9]{0,3}", 0u64..70), 1..30),
-        has_older_copy: bool,
     ) {
         static VERSIONS: OnceLock<[Module; 2]> = OnceLock::new();
         let [old, new] = VERSIONS.get_or_init(|| {
@@ -439,7 +389,6 @@ proptest! {
             [tape("1"), breaking_tape("2", 8).on("message", message)].map(|guest| compiled(&guest))
         });
         let mut played = Played::of(old);
-        played.room.set_older_copy(has_older_copy);
         played.send(&before);
         played.upgrade(new);
         let mut expected = before;
@@ -452,7 +401,6 @@ proptest! {
             }
         }
         prop_assert_eq!(played.tape(), expected);
-        prop_assert!(!has_older_copy || played.has_only_first_records());
         played.copy();
     }
 }

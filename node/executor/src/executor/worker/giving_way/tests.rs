@@ -47,7 +47,7 @@ fn id(number: u64) -> MatchId {
 }
 
 /// Waits in a task of the runtime's one worker, so that its timers and its queue must work too.
-async fn until(holds: impl Fn() -> bool + Send + 'static) {
+pub(super) async fn until(holds: impl Fn() -> bool + Send + 'static) {
     let waiting = async move {
         while !holds() {
             tokio::time::sleep(Duration::from_millis(2)).await;

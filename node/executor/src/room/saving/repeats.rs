@@ -1,7 +1,7 @@
 //! Which effects of a match can still be repeated, so that the store may forget the others.
 //!
 //! Pure. Whoever continues a match repeats the outbox of the state that it continues from: the room's own, the backup's, or
-//! the one in the store. The first of an outbox only rises. The backup's is covered because [`RoomEffect::Forget`] waits for
+//! the one in the store. The first of an outbox only rises. The backup's is covered because `RoomEffect::Forget` waits for
 //! the backup like the effects of its event. The store's is known only once this room has been saved.
 
 #![deny(clippy::disallowed_methods)]
@@ -9,11 +9,9 @@
 use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::part::HostPart;
 
-use super::{Room, RoomEffect};
-
 /// How often a match that writes has its older effects forgotten. The store keeps about this much of its writes, plus
 /// those since its last save.
-pub(super) const FORGET_EVERY_MS: u64 = 5_000;
+pub(in crate::room) const FORGET_EVERY_MS: u64 = 5_000;
 
 #[derive(Debug)]
 pub(super) struct Repeats {
@@ -39,22 +37,15 @@ impl Repeats {
     pub(super) fn save_ended(&mut self, written: bool) {
         self.saved = self.saving.take().filter(|_| written).or(self.saved);
     }
-}
 
-impl Room {
-    /// Has the effects forgotten that nobody can repeat, if that is due.
-    pub(super) fn forget_effects(&mut self, out: &mut Vec<RoomEffect>) {
-        let part = self.game.part();
-        if part.now_ms() < self.repeats.due_ms {
-            return;
+    /// The effect before which nobody can repeat any, if it is time to forget those.
+    pub(super) fn take_forgettable(&mut self, part: &HostPart, is_saved: bool) -> Option<EffectId> {
+        if part.now_ms() < self.due_ms {
+            return None;
         }
-        let before = match (&self.saving, self.repeats.saved) {
-            (None, _) => first_open(part),
-            (Some(_), Some(saved)) => saved,
-            (Some(_), None) => return,
-        };
-        self.repeats.due_ms = part.now_ms() + FORGET_EVERY_MS;
-        out.push(RoomEffect::Forget { before });
+        let before = if is_saved { self.saved? } else { first_open(part) };
+        self.due_ms = part.now_ms() + FORGET_EVERY_MS;
+        Some(before)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Tests: what the match logic is told of invited players who do not join.
+//! What the match logic is told of invited players who do not join.
 
 use std::sync::OnceLock;
 
@@ -6,7 +6,7 @@ use rookery_runtime::matches::part::{Invitee, StartRecord};
 use rookery_runtime::wasm::{Engine, EngineConfig, Module};
 use rookery_test_guest::Guest;
 
-use super::*;
+use crate::room::*;
 
 /// Publishes each signal that it gets: the topic, under the data.
 fn herald() -> &'static Module {

@@ -21,10 +21,10 @@ pub const INPUT_DROPPED: &str = "dropped";
 const PER_SEAT_MAX: usize = 128;
 
 #[derive(Debug, Default)]
-pub(super) struct FailedInputs(BTreeMap<Seat, VecDeque<(u64, &'static str)>>);
+pub(in crate::room) struct FailedInputs(BTreeMap<Seat, VecDeque<(u64, &'static str)>>);
 
 impl FailedInputs {
-    pub(super) fn note(&mut self, record: &Record, part: &HostPart) {
+    pub(in crate::room) fn note(&mut self, record: &Record, part: &HostPart) {
         let Some(((seat, n @ 1..), reason)) = failure_of(record) else {
             return;
         };
@@ -38,13 +38,13 @@ impl FailedInputs {
         failed.push_back((n, reason));
     }
 
-    pub(super) fn all(&self) -> Vec<(Seat, u64, &'static str)> {
+    pub(in crate::room) fn all(&self) -> Vec<(Seat, u64, &'static str)> {
         (self.0.iter())
             .flat_map(|(seat, failed)| failed.iter().map(|(n, reason)| (*seat, *n, *reason)))
             .collect()
     }
 
-    pub(super) fn items(&self, seat: Seat) -> impl Iterator<Item = Item> {
+    pub(in crate::room) fn items(&self, seat: Seat) -> impl Iterator<Item = Item> {
         self.0
             .get(&seat)
             .into_iter()

@@ -17,7 +17,7 @@ use crate::stream::Stream;
 
 /// From where the client of this join gets what it missed. None if it was not in the match before, or if some of that
 /// is gone: then the match logic is asked for the full view.
-pub(super) fn resumes_from(part: &HostPart, seat: Seat, request: &JoinRequest) -> Option<u64> {
+pub(in crate::room) fn resumes_from(part: &HostPart, seat: Seat, request: &JoinRequest) -> Option<u64> {
     let since = request.returning?.seq;
     part.missed_since(seat, since, u64::MAX).map(|_| since)
 }
@@ -54,7 +54,7 @@ fn with_missed(stream: &Stream, part: &HostPart, output: &Output, joined: &Joine
 
 /// The seats whose answer has to be sent again to a gateway that has everything up to `last`, and for which the ring no
 /// longer has what their clients missed. They get the answer alone, and need a full view from the match logic.
-pub(super) fn give_up_unserved(stream: &mut Stream, part: &HostPart, last: u64) -> Vec<Seat> {
+pub(in crate::room) fn give_up_unserved(stream: &mut Stream, part: &HostPart, last: u64) -> Vec<Seat> {
     let is_unserved = |seat: &Seat| {
         let since = stream
             .resumed_from(*seat)

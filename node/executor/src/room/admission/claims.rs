@@ -4,17 +4,15 @@
 //! clocks of two nodes are never compared. The first join that arrives does not replace a connection that is present:
 //! the join may have been delayed, and its socket closed meanwhile. Its gateway is told who has the seat, and asks
 //! again if its client still wants it.
-//!
-//! Gateways of an earlier version know only the attachment number that their session began with. For them, that number
-//! decides.
 
 #![deny(clippy::disallowed_methods)]
 
+use std::cmp::Ordering;
+
 use rookery_protocol::output::Attachment;
 use rookery_protocol::peer::JoinRequest;
-
-/// Refused joins that a room remembers. Copies of one arrive only until its gateway has the refusal.
-pub(super) const OVERTAKEN_MAX: usize = 64;
+use rookery_protocol::{NodeLife, PlayerId, Seat, SessionId};
+use rookery_runtime::matches::part::HostPart;
 
 /// The connection that has a seat, or had it last.
 #[derive(Debug, Clone, Copy)]
@@ -41,7 +39,7 @@ pub(super) enum Claim {
 
 /// When the client of a join asked, in the time of this room. A connection that follows a transfer asked for a seat
 /// in an earlier match, so every join of this one counts as newer.
-pub(super) fn asked_ms(now_ms: u64, request: &JoinRequest) -> u64 {
+pub(in crate::room) fn asked_ms(now_ms: u64, request: &JoinRequest) -> u64 {
     if request.is_following {
         return 0;
     }
@@ -57,13 +55,6 @@ pub(super) fn is_successor(request: &JoinRequest, held: &Attachment) -> bool {
 pub(super) fn judge(now_ms: u64, holder: Holder<'_>, request: &JoinRequest) -> Claim {
     let (own, held) = (request.attachment.number, holder.attachment.number);
     let above = own.max(held.saturating_add(1));
-    let Some(asked) = request.asked else {
-        // Such a gateway keeps its own number, whatever the answer says.
-        return match own < held && !holder.is_away {
-            true => Claim::Replaced,
-            false => Claim::Granted { number: own },
-        };
-    };
     if request.attachment.session == holder.attachment.session {
         return Claim::Granted { number: own.max(held) };
     }
@@ -80,10 +71,61 @@ pub(super) fn judge(now_ms: u64, holder: Holder<'_>, request: &JoinRequest) -> C
     let is_older = holder
         .asked_ms
         .is_some_and(|held_ms| asked_ms(now_ms, request) < held_ms);
-    match asked.over {
+    match request.asked.and_then(|asked| asked.over) {
         _ if is_older || holder.has_won => Claim::Replaced,
         Some(over) if over >= held => Claim::Granted { number: above },
         Some(_) | None => Claim::Contested { held },
+    }
+}
+
+/// Whether the connection with this attachment number may act for the seat.
+pub(in crate::room) fn holds_seat(part: &HostPart, seat: Seat, attachment: u64) -> bool {
+    let held = part.seat(seat).and_then(|seated| seated.attachment.as_ref());
+    held.is_some_and(|held| held.number == attachment)
+}
+
+/// What became of a seat that a gateway reports as its own.
+pub(in crate::room) enum Reclaim {
+    /// The connection holds the seat, under this attachment.
+    Holds(Attachment),
+    /// A newer connection holds the seat.
+    Replaced,
+    /// There is no such seat, or another player has it.
+    Unknown,
+}
+
+/// Decides whether a connection that a gateway reports still holds its seat. `has_asked_here` is about the seat's current connection.
+pub(in crate::room) fn judge_reclaim(
+    part: &HostPart,
+    (seat, attachment): (Seat, u64),
+    who: Option<&(PlayerId, SessionId)>,
+    from: &NodeLife,
+    has_asked_here: bool,
+) -> Reclaim {
+    let Some(seated) = part.seat(seat) else {
+        return Reclaim::Unknown;
+    };
+    if who.is_some_and(|(player, _)| seated.player != Some(*player)) {
+        return Reclaim::Unknown;
+    }
+    let Some(held) = &seated.attachment else {
+        return Reclaim::Unknown;
+    };
+    let is_another = who.is_some_and(|(_, session)| *session != held.session);
+    match (attachment.cmp(&held.number), who) {
+        (Ordering::Less, _) => Reclaim::Replaced,
+        // The current connection asked this room for the seat, so the previous one was replaced then.
+        _ if is_another && has_asked_here => Reclaim::Replaced,
+        (Ordering::Equal, _) if is_another => Reclaim::Replaced,
+        (Ordering::Equal, _) => Reclaim::Holds(held.clone()),
+        // The connection took the seat after the state was saved from which the match resumed.
+        (Ordering::Greater, Some((_, session))) => Reclaim::Holds(Attachment {
+            number: attachment,
+            session: *session,
+            node: from.name.clone(),
+            generation: from.generation,
+        }),
+        (Ordering::Greater, None) => Reclaim::Unknown,
     }
 }
 
@@ -91,7 +133,6 @@ pub(super) fn judge(now_ms: u64, holder: Holder<'_>, request: &JoinRequest) -> C
 mod tests {
     use rookery_protocol::client::JoinRole;
     use rookery_protocol::peer::{Asked, Returning, WirePayload};
-    use rookery_protocol::{PlayerId, SessionId};
 
     use super::*;
 
@@ -186,13 +227,5 @@ mod tests {
     fn a_session_that_has_the_seat_is_told_the_number_that_it_has() {
         let again = judged(false, &request(7, 1, after(0, None)));
         assert_eq!(again, Claim::Granted { number: 1_000 });
-    }
-
-    #[test]
-    fn a_gateway_of_an_earlier_version_is_served_by_its_number_and_keeps_it() {
-        assert_eq!(judged(false, &request(999, 2, None)), Claim::Replaced);
-        let newer = judged(false, &request(1_002, 2, None));
-        assert_eq!(newer, Claim::Granted { number: 1_002 });
-        assert_eq!(judged(true, &request(7, 2, None)), Claim::Granted { number: 7 });
     }
 }

@@ -14,9 +14,8 @@ use rookery_protocol::output::{Attachment, Audience, Body};
 use rookery_protocol::peer::{Item, JoinRequest, MailMessage, Receipt, Standing, Up, UpBody, WirePayload};
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat, SessionId};
 
-use super::super::{Resumption, Room, RoomConfig, RoomEffect};
-use super::Absence;
-use rookery_cluster::player_search::{Answer, PlayerLocation, PlayerSearch, Step};
+use crate::player_search::{Answer, PlayerLocation, PlayerSearch, Step};
+use crate::room::{Absence, Resumption, Room, RoomConfig, RoomEffect};
 use rookery_runtime::matches::event::EndReason;
 use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::{FORWARDED_FOR_MS, HostPart, StartRecord};

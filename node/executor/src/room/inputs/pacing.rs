@@ -31,8 +31,8 @@ const OVERRUN_MS: f32 = 2_000.0;
 
 /// One input of a seat, as the gateway sent it.
 #[derive(Debug)]
-pub(super) struct Input {
-    pub(super) seat: Seat,
+pub(in crate::room) struct Input {
+    pub(in crate::room) seat: Seat,
     pub(super) attachment: u64,
     pub(super) n: u64,
     pub(super) id: Option<i64>,
@@ -100,7 +100,7 @@ pub(super) enum Offered {
 
 /// The next thing to do before a tick.
 #[derive(Debug)]
-pub(super) enum Due {
+pub(in crate::room) enum Due {
     /// `waited_ms` is there for a step.
     Input {
         input: Input,

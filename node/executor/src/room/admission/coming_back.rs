@@ -1,0 +1,79 @@
+//! Gives a returning player their team and previous seat, and lists the match's seats for the node's seat index.
+//!
+//! Pure. Invariant: all that the match logic learns of it is in the event of the join.
+
+#![deny(clippy::disallowed_methods)]
+
+use rookery_protocol::PlayerId;
+use rookery_protocol::client::Role;
+use rookery_protocol::peer::JoinRequest;
+use rookery_protocol::peer::seats::{Hold, Via};
+use rookery_runtime::matches::event::Occupant;
+use rookery_runtime::matches::machine::Match;
+use rookery_runtime::matches::part::{Admission, HostPart, Lapsed};
+
+/// A game that keeps seats for longer is played in several matches at once, such as chess by mail. There a search means another match,
+/// unless the manifest says otherwise.
+const RESUMED_GRACE_MAX_MS: u64 = 300_000;
+
+/// How many of the newest seats a backup is told of with each change.
+const NEWEST_MAX: usize = 32;
+
+/// Whether a player may take a seat.
+pub(super) fn admit(game: &Match, player: PlayerId, role: Role) -> Admission {
+    let part = game.part();
+    let belongs = || game.module().manifest().comes_back() && lapse_of(part, player).is_some();
+    part.admit_as_if(part.is_joinable() || belongs(), player, role)
+}
+
+/// Who takes the new seat of this join. A player has the team of their reservation, of their last seat, or of their first invitation.
+pub(in crate::room) fn occupant(part: &HostPart, request: &JoinRequest, role: Role) -> Occupant {
+    let (player, plays) = (request.player, role == Role::Player);
+    let [reserved, invited] = [part.reservations(), &part.start().invited].map(|invitees| {
+        let invitee = invitees.iter().find(|invitee| plays && invitee.player == player)?;
+        let via = invitee
+            .ticket
+            .as_ref()
+            .map(|ticket| Via::Queue(ticket.queue.as_str().into()));
+        Some((Some(invitee.team), via))
+    });
+    let lapsed = lapse_of(part, player).filter(|_| plays);
+    let last = lapsed.map(|lapsed| (lapsed.team, lapsed.via.clone()));
+    let (team, via) = reserved.or(last).or(invited).unwrap_or_default();
+    Occupant {
+        player,
+        name: request.name.clone(),
+        role,
+        team,
+        attachment: request.attachment.clone(),
+        previous_seat: lapsed.map(|lapsed| lapsed.seat),
+        via: via.or_else(|| request.terms.as_ref()?.via.clone()),
+    }
+}
+
+pub(super) fn lapse_of(part: &HostPart, player: PlayerId) -> Option<&Lapsed> {
+    part.lapsed().iter().find(|lapsed| lapsed.player == player)
+}
+
+/// The players who have a seat or may come back to one.
+pub(super) fn holds(game: &Match) -> Vec<(PlayerId, Hold)> {
+    let (part, comes_back) = (game.part(), game.module().manifest().comes_back());
+    let is_resumable = comes_back || u64::from(part.start().grace_ms) <= RESUMED_GRACE_MAX_MS;
+    let hold = |role, is_lapsed, via: &Option<Via>| Hold {
+        role,
+        is_lapsed,
+        is_resumable,
+        via: via.clone(),
+    };
+    let seated = part
+        .seats()
+        .filter_map(|(_, seat)| Some((seat.player?, hold(seat.role, false, &seat.via))));
+    let lapsed = part.lapsed().iter().filter(|_| comes_back);
+    let lapsed = lapsed.map(|lapsed| (lapsed.player, hold(Role::Player, true, &lapsed.via)));
+    seated.chain(lapsed).collect()
+}
+
+pub(in crate::room) fn newest_players(part: &HostPart) -> Vec<PlayerId> {
+    let newest = part.seats().rev().filter_map(|(_, seat)| seat.player);
+    newest.take(NEWEST_MAX).collect()
+}

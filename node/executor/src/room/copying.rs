@@ -1,0 +1,151 @@
+//! What a room owes those who keep a copy of it: its backup, and the store if the match is recorded whole.
+//!
+//! Pure. `primary` decides who has a copy and when it is sent. Invariant: the owner makes no record that one of the copies would replay
+//! differently. So a new kind of record waits until [`Copying::oldest_release`] knows it.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::sync::Arc;
+
+use rookery_cluster::facts::Release;
+use rookery_protocol::peer::LastUpgrade;
+use rookery_protocol::peer::replication::{Changes, RoomState};
+use rookery_runtime::matches::machine::Match;
+use rookery_runtime::matches::part::HostPart;
+use rookery_runtime::matches::tape::TapePiece;
+
+use super::admission::newest_players;
+use super::copy::CapturedRoom;
+use super::effect::MatchEnd;
+use super::streams::Streams;
+use crate::stream::Stream;
+
+/// What the copies of one room lack.
+#[derive(Debug)]
+pub(super) struct Copying {
+    oldest_release: Release,
+    /// Something has changed that a backup must know, and that follows from no event.
+    is_changed: bool,
+    is_tape_due: bool,
+}
+
+/// What a backup is told of a room besides its match and its streams.
+#[derive(Clone, Copy)]
+pub(super) struct Progress<'a> {
+    pub(super) saved_event: u64,
+    pub(super) end: Option<&'a MatchEnd>,
+    pub(super) upgrade: Option<&'a LastUpgrade>,
+}
+
+impl Copying {
+    pub(super) fn new() -> Self {
+        Self {
+            oldest_release: Release::CURRENT,
+            is_changed: false,
+            is_tape_due: false,
+        }
+    }
+
+    /// The oldest release among this node and those that get the records of the events.
+    pub(super) fn oldest_release(&self) -> Release {
+        self.oldest_release
+    }
+
+    pub(super) fn set_releases(&mut self, of_copies: impl IntoIterator<Item = Release>) {
+        self.oldest_release = of_copies.into_iter().fold(Release::CURRENT, Release::min);
+    }
+
+    /// Has the room's state sent with the next changes.
+    pub(super) fn mark_changed(&mut self) {
+        self.is_changed = true;
+    }
+
+    /// Whether the room has no frame to send, and no change but the records of its events.
+    pub(super) fn is_quiet(&self, part: &HostPart, streams: &Streams) -> bool {
+        !self.is_changed && streams.iter().all(|stream| stream.is_quiet(part.state()))
+    }
+
+    /// What has changed since the last call, and how many events that were.
+    pub(super) fn take_changes(
+        &mut self,
+        now_ms: u64,
+        game: &mut Match,
+        streams: &mut Streams,
+        progress: Progress<'_>,
+    ) -> Option<(u64, Changes)> {
+        let events = game.uncopied()?.events();
+        let mut is_changed = std::mem::take(&mut self.is_changed);
+        for stream in streams.iter_mut() {
+            is_changed |= stream.take_changed();
+        }
+        if events == 0 && !is_changed {
+            return None;
+        }
+        let changes = Changes {
+            now_ms,
+            journal: game.take_uncopied()?,
+            room: is_changed.then(|| state_of(game.part(), streams, progress)),
+        };
+        Some((events, changes))
+    }
+
+    /// The whole room as it is now; none if the match has no history.
+    pub(super) fn capture(
+        &mut self,
+        now_ms: u64,
+        game: &mut Match,
+        streams: &Streams,
+        progress: Progress<'_>,
+    ) -> Option<CapturedRoom> {
+        if !game.history()?.journal().is_empty() {
+            renew_base(game, progress.end);
+        }
+        // The backup forgets the records before this snapshot, so the store must get them.
+        self.is_tape_due = game.has_tape();
+        CapturedRoom::of(now_ms, game, state_of(game.part(), streams, progress))
+    }
+
+    /// Records the match from the base of its history on. The first piece is due at once.
+    pub(super) fn begin_tape(&mut self, game: &mut Match) {
+        game.begin_tape();
+        self.is_tape_due = game.has_tape();
+    }
+
+    pub(super) fn drop_tape(&mut self, game: &mut Match) {
+        game.drop_tape();
+        self.is_tape_due = false;
+    }
+
+    /// Whether the tape should be cut without waiting for the next order.
+    pub(super) fn is_tape_due(&self) -> bool {
+        self.is_tape_due
+    }
+
+    /// None if the match is not recorded.
+    pub(super) fn cut_tape(&mut self, game: &mut Match) -> Option<Vec<TapePiece>> {
+        game.has_tape().then(|| {
+            self.is_tape_due = false;
+            game.cut_tape()
+        })
+    }
+}
+
+/// Makes the current state the base of the match's history, unless the match has ended. A copy that began with a base from after the end
+/// would take the match for running.
+pub(super) fn renew_base(game: &mut Match, end: Option<&MatchEnd>) {
+    if end.is_none() {
+        game.renew_base();
+    }
+}
+
+fn state_of(part: &HostPart, streams: &Streams, progress: Progress<'_>) -> Arc<RoomState> {
+    let stream = |stream: &Stream| (stream.hand_over(), stream.last().unwrap_or(part.last_seq()));
+    Arc::new(RoomState {
+        digest: part.start().digest,
+        streams: streams.iter().map(stream).collect(),
+        saved_event: progress.saved_event,
+        over: progress.end.map(MatchEnd::over),
+        newest: newest_players(part),
+        upgrade: progress.upgrade.cloned().map(Box::new),
+    })
+}

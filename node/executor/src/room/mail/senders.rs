@@ -1,0 +1,54 @@
+//! Whose mail and transfers a match takes, by `accepts` in its manifest.
+//!
+//! Pure. Invariants: a sender that is unknown is a stranger. A refusal is an event, so the same message gets the same
+//! answer after a move, a take-over or an upgrade to a version that would take it.
+
+#![deny(clippy::disallowed_methods)]
+
+use rookery_protocol::peer::{MailBody, MailMessage, MailSender};
+use rookery_runtime::matches::event::{Amendment, Event, Stamp};
+use rookery_runtime::matches::machine::Match;
+use rookery_runtime::matches::part::HostPart;
+
+use crate::room::config::Kin;
+
+/// What the receivers of a match's mail are told of it.
+pub(super) fn as_sender(part: &HostPart, kin: &Kin) -> MailSender {
+    MailSender {
+        module: part.start().module.clone(),
+        world: kin.world.clone(),
+    }
+}
+
+pub(super) fn stamp_of(message: &MailMessage) -> Stamp {
+    Stamp {
+        from: message.from,
+        number: message.number,
+        held: message.held,
+    }
+}
+
+/// For a stranger's message, the event that refuses it without a call of the match logic, and a line for the log.
+pub(in crate::room) fn refusal_of(game: &Match, kin: &Kin, message: &MailMessage) -> Option<(Event, String)> {
+    let is_kin = |MailSender { module, world }: &MailSender| {
+        *module == game.part().start().module || kin.modules.contains(module) || world.is_some() && *world == kin.world
+    };
+    if message.sender.as_ref().is_some_and(is_kin) || game.module().manifest().accepts_any() {
+        return None;
+    }
+    let what = match message.body {
+        MailBody::Tell { .. } => "mail",
+        MailBody::Player(_) => "a transfer",
+    };
+    let why = match &message.sender {
+        Some(MailSender { module, .. }) => format!("{module} is in another one (modules.{module}.namespace)"),
+        None => "the sender does not name its module".to_owned(),
+    };
+    let from = message.from;
+    let line = format!("{what} from {from} is refused: the manifest accepts only its namespace, and {why}");
+    let amendment = Amendment {
+        refused: Some(stamp_of(message)),
+        ..Amendment::default()
+    };
+    Some((Event::Amend(Box::new(amendment)), line))
+}

@@ -1,0 +1,151 @@
+//! How the connections of transferred players follow them, into this match and out of it. The players themselves travel by `mail`.
+//!
+//! Pure. Nothing here is part of the match, so all of it may be lost with the room.
+//!
+//! A transfer: the player leaves with `Transferred`, and travels as a mail message. Their gateway gives the seat up and
+//! asks the old owner where the player is. The target seats the player by an event that remembers the message's number,
+//! so a message that arrives twice gets the same answer twice. With its receipt the old owner tells the gateway, which
+//! asks the target in the same way; the first answer there has the outputs that the seat missed. If no connection
+//! follows within 10 s the seat is away. From the first second on the target also notifies the connection itself, because
+//! the old owner may have died. A refused player gets their seat back, whatever the match logic says. The old owner
+//! remembers for two minutes where players went, and a match that finishes waits for players who may come back.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::BTreeMap;
+
+use rookery_protocol::peer::{Item, JoinRequest};
+use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
+use rookery_runtime::matches::part::HostPart;
+
+use super::effect::RoomEffect;
+
+/// How long a player who has arrived may be without a connection before they count as away. The connection follows as
+/// soon as the match that they left has the receipt.
+const CLAIMED_WITHIN_MS: u64 = 10_000;
+
+/// If a player's connection has not followed within this time, its node is told where the player is, and again after
+/// each such interval: the match that the player left may be gone.
+const NOTIFY_ARRIVAL_EVERY_MS: u64 = 1_000;
+
+/// Owners that are remembered of the matches that players were transferred to. When there are more, all are forgotten:
+/// whoever follows a player looks the match up.
+const ROUTES_MAX: usize = 1_024;
+
+/// The transfers of one match whose connections have not followed yet.
+#[derive(Debug, Default)]
+pub(super) struct Transfers {
+    /// Players who have arrived, and until when their connection may follow. Seat numbers rise, so the first entry is due first.
+    expected: BTreeMap<Seat, u64>,
+    /// Players who have arrived from another match and whose connection has not followed yet. `notify_at_ms` is when
+    /// their nodes are told next.
+    arrivals: BTreeMap<Seat, Arrival>,
+    notify_at_ms: Option<u64>,
+    /// The owners of the matches that players were transferred to, as of the receipt.
+    routes: BTreeMap<MatchId, (NodeLife, u64)>,
+    /// Connections that wait to be told where their player is.
+    followers: BTreeMap<PlayerId, Follower>,
+}
+
+/// A player who has arrived.
+#[derive(Debug, Clone, Copy)]
+struct Arrival {
+    /// The match that they left.
+    from: MatchId,
+    at_ms: u64,
+}
+
+/// A connection that waits to be told where its player is.
+#[derive(Debug, Clone)]
+pub(super) struct Follower {
+    pub(super) gateway: NodeLife,
+    pub(super) stream: u64,
+    pub(super) request: JoinRequest,
+}
+
+impl Transfers {
+    /// The player has arrived `from` another match or has come back, and their connection must follow.
+    pub(super) fn expect_connection(&mut self, now_ms: u64, part: &HostPart, player: PlayerId, from: Option<MatchId>) {
+        let seat = part.seat_of(player);
+        if let Some(seat) = seat.filter(|seat| part.seat(*seat).is_some_and(|seated| seated.is_unclaimed)) {
+            self.expected.insert(seat, now_ms + CLAIMED_WITHIN_MS);
+            if let Some(from) = from {
+                self.arrivals.insert(seat, Arrival { from, at_ms: now_ms });
+                self.notify_at_ms.get_or_insert(now_ms + NOTIFY_ARRIVAL_EVERY_MS);
+            }
+        }
+    }
+
+    /// The seat's connection has followed.
+    pub(super) fn claimed(&mut self, seat: Seat, player: PlayerId) {
+        self.expected.remove(&seat);
+        self.arrivals.remove(&seat);
+        self.followers.remove(&player);
+    }
+
+    /// Keeps a connection whose player is on the way, until [`Transfers::take_follower`].
+    pub(super) fn keep_follower(&mut self, follower: Follower) {
+        self.followers.insert(follower.request.player, follower);
+    }
+
+    pub(super) fn take_follower(&mut self, player: PlayerId) -> Option<Follower> {
+        self.followers.remove(&player)
+    }
+
+    /// Notes the owner and the epoch of a match that has taken a player from here.
+    pub(super) fn note_route(&mut self, to: MatchId, owner: &NodeLife, epoch: u64) {
+        if self.routes.len() >= ROUTES_MAX {
+            self.routes.clear();
+        }
+        self.routes.insert(to, (owner.clone(), epoch));
+    }
+
+    /// The answer to a connection whose player has gone to another match.
+    pub(super) fn moved(&self, gateway: &NodeLife, req: u64, to: MatchId) -> Item {
+        // The owner may be unknown: this match has moved since. The gateway is given itself as the owner then. It gets
+        // the same answer as from any wrong owner, and looks the match up.
+        let (owner, epoch) = self.routes.get(&to).cloned().unwrap_or_else(|| (gateway.clone(), 0));
+        Item::Moved { req, to, owner, epoch }
+    }
+
+    pub(super) fn due_ms(&self) -> Option<u64> {
+        let claimed_ms = self.expected.values().next().copied();
+        self.notify_at_ms.into_iter().chain(claimed_ms).min()
+    }
+
+    /// Takes the next seat whose connection has not followed in time.
+    pub(super) fn take_unclaimed(&mut self, now_ms: u64, part: &HostPart) -> Option<Seat> {
+        loop {
+            let entry = self.expected.first_entry().filter(|entry| now_ms >= *entry.get())?;
+            let (seat, _) = entry.remove_entry();
+            if part.seat(seat).is_some_and(|seated| seated.is_unclaimed) {
+                return Some(seat);
+            }
+        }
+    }
+
+    /// Tells the nodes of players who have arrived where they are, if that is due. A match that is over tells nobody.
+    pub(super) fn notify(&mut self, now_ms: u64, part: &HostPart, is_running: bool, out: &mut Vec<RoomEffect>) {
+        if self.notify_at_ms.is_none_or(|at_ms| now_ms < at_ms) {
+            return;
+        }
+        self.arrivals.retain(|seat, Arrival { from, at_ms }| {
+            let seated = part.seat(*seat).filter(|seated| seated.is_unclaimed && is_running);
+            let Some(attachment) = seated.and_then(|seated| seated.attachment.as_ref()) else {
+                return false;
+            };
+            if now_ms >= *at_ms + NOTIFY_ARRIVAL_EVERY_MS {
+                out.push(RoomEffect::Arrived {
+                    to: NodeLife {
+                        name: attachment.node.clone(),
+                        generation: attachment.generation,
+                    },
+                    from: *from,
+                    session: attachment.session,
+                });
+            }
+            true
+        });
+        self.notify_at_ms = (!self.arrivals.is_empty()).then_some(now_ms + NOTIFY_ARRIVAL_EVERY_MS);
+    }
+}

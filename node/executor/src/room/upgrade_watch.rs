@@ -1,0 +1,154 @@
+//! The time after an upgrade. If the new version keeps failing then, the room rests and asks to be rolled back, long before
+//! the failures would end the match. `rollback` finds the state for that.
+//!
+//! Pure. The watch is no part of the match: it only decides on further events. A next owner continues it,
+//! without the events since the upgrade.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use rookery_protocol::peer::{LastUpgrade, UpgradeState};
+use rookery_runtime::matches::machine::{Applied, Saved};
+use rookery_runtime::matches::part::HostPart;
+use rookery_runtime::wasm::Module;
+
+use crate::rollback::{Rollback, SinceUpgrade};
+use crate::trial::Portable;
+
+/// How long a match is watched.
+pub(super) const WATCHED_FOR_MS: u64 = 60_000;
+
+/// The new version has failed with this many failed calls, a fifth of those that end a match by default, or when they
+/// took this much processor time, half of what undoing may take.
+pub(super) const FAILURES_MAX: u32 = 10;
+const COST_MAX: Duration = Duration::from_millis(500);
+
+/// The most that is kept of the events since the upgrade. All matches of a node may be watched at once.
+const SINCE_BYTES_MAX: usize = 1 << 20;
+
+/// The last upgrade of a room, if it had one.
+#[derive(Default)]
+pub(super) struct UpgradeWatch(Option<Box<Upgraded>>);
+
+struct Upgraded {
+    last: LastUpgrade,
+    watch: Option<Watch>,
+}
+
+struct Watch {
+    /// Held, so that it stays compiled.
+    _old: Option<Module>,
+    since: Result<SinceUpgrade, &'static str>,
+    failures: u32,
+    cost: Duration,
+    /// The room has asked to be rolled back.
+    has_failed: bool,
+}
+
+/// What the watch makes of an event.
+pub(super) enum Finding {
+    /// The watch is to end in this state, for this reason.
+    Ends(UpgradeState, Option<String>),
+    /// The new version keeps failing.
+    Failed,
+}
+
+impl UpgradeWatch {
+    /// Watches a match whose last event was its upgrade from `old`.
+    pub(super) fn begin(part: &HostPart, old: Module, before: Portable) -> Self {
+        let last = LastUpgrade {
+            from: old.digest(),
+            to: part.start().digest,
+            at_ms: part.now_ms(),
+            state: UpgradeState::Watched,
+            why: None,
+        };
+        Self::new(last, Some(old), Ok(SinceUpgrade::new(before, part)))
+    }
+
+    /// Continues the watch of an upgrade that a previous owner made.
+    pub(super) fn elsewhere(last: LastUpgrade) -> Self {
+        Self::new(last, None, Err("the match has changed its node"))
+    }
+
+    fn new(last: LastUpgrade, old: Option<Module>, since: Result<SinceUpgrade, &'static str>) -> Self {
+        let watch = (last.state == UpgradeState::Watched).then_some(Watch {
+            _old: old,
+            since,
+            failures: 0,
+            cost: Duration::ZERO,
+            has_failed: false,
+        });
+        Self(Some(Box::new(Upgraded { last, watch })))
+    }
+
+    pub(super) fn last(&self) -> Option<&LastUpgrade> {
+        self.0.as_ref().map(|upgraded| &upgraded.last)
+    }
+
+    /// Until when the match is watched; none if it is not.
+    pub(super) fn due_ms(&self) -> Option<u64> {
+        let upgraded = self.0.as_ref().filter(|upgraded| upgraded.watch.is_some())?;
+        Some(upgraded.last.at_ms.saturating_add(WATCHED_FOR_MS))
+    }
+
+    /// Ends the watch. Returns whether there was one.
+    pub(super) fn end(&mut self, state: UpgradeState, why: Option<String>) -> bool {
+        let Some(upgraded) = self.0.as_mut().filter(|upgraded| upgraded.watch.is_some()) else {
+            return false;
+        };
+        (upgraded.watch, upgraded.last.state, upgraded.last.why) = (None, state, why);
+        true
+    }
+
+    /// Notes an event, if the match is watched.
+    pub(super) fn note(&mut self, part: &HostPart, applied: &Applied) -> Option<Finding> {
+        let watch = self.0.as_mut()?.watch.as_mut()?;
+        if let Some(given_up) = &applied.given_up {
+            let why = format!("it was over before that: {given_up}");
+            return Some(Finding::Ends(UpgradeState::Stuck, Some(why)));
+        }
+        if part.is_finishing() {
+            return Some(Finding::Ends(UpgradeState::Kept, None));
+        }
+        if (watch.since.as_mut()).is_ok_and(|since| since.note(applied) > SINCE_BYTES_MAX) {
+            watch.since = Err("they are too many");
+        }
+        if applied.failure.is_none() || watch.has_failed {
+            return None;
+        }
+        (watch.failures, watch.cost) = (watch.failures + 1, watch.cost + applied.cost);
+        // One more failure must be left for `save`.
+        let is_near_the_end = part.recent_traps() + 2 >= part.start().limits.traps_max as usize;
+        watch.has_failed =
+            watch.failures >= FAILURES_MAX || watch.failures > 1 && watch.cost >= COST_MAX || is_near_the_end;
+        watch.has_failed.then_some(Finding::Failed)
+    }
+
+    /// Why the match has not returned to its old version, if it has tried.
+    pub(super) fn why_not_returned(&self) -> Option<String> {
+        let last = self.last().filter(|last| last.state == UpgradeState::Stuck)?;
+        let (from, why) = (last.from, last.why.as_ref()?);
+        Some(format!("it could not return to {from} after its upgrade: {why}"))
+    }
+
+    /// Whether the match waits for its rollback.
+    pub(super) fn has_failed(&self) -> bool {
+        let watch = self.0.as_ref().and_then(|upgraded| upgraded.watch.as_ref());
+        watch.is_some_and(|watch| watch.has_failed)
+    }
+
+    /// The data for a rollback of the match in this state; none if it does not wait for one.
+    pub(super) fn rollback(&self, saved: Result<Saved, String>, part: Bytes) -> Option<Rollback> {
+        let upgraded = self.0.as_ref()?;
+        let watch = upgraded.watch.as_ref().filter(|watch| watch.has_failed)?;
+        Some(Rollback {
+            to: upgraded.last.from,
+            since: watch.since.clone(),
+            saved,
+            part,
+        })
+    }
+}
