@@ -49,7 +49,7 @@ step_scripts() {
     local tools=clients/typescript/node_modules/.bin
     $tools/tsc -p typescript && $tools/tsc -p node/assets/console || return
     $tools/biome ci --error-on-warnings --config-path typescript/lint.jsonc \
-        typescript examples/languages/typescript tests/guests/{bank,door,keep,movers,parlour,prize,scene,swarm,tally,terrain,wanderers} tests/scripts/src/{compiled,resting.js} \
+        typescript examples/languages/typescript tests/guests/{bank,door,keep,movers,parlour,prize,scene,swarm,tally,terrain,wanderers} runtime/src/matches/machine/scripts/{compiled,resting.js} \
         examples/tutorial site/src site/.vitepress/{config.mts,theme} tests/manual \
         scripts/dist.d scripts/peers/{game,watching} tests/browser/datagrams.mjs tests/games tests/godot tests/launch tests/openapi tests/packages tests/rig tests/world deploy/packages node/assets/console || return
     ! short_without 'scripts: building the engine from its sources' || return 0

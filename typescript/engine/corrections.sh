@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2154
 # A part of `build`: mends wrong results of QuickJS-ng, and compiles V8's `Math` to math.o. ../test/engine compares both with Node.js,
-# and tests/scripts the corrections of the parser.
+# and runtime/src/matches/machine/scripts the corrections of the parser.
 
 # within FILE FUNCTION SED_COMMAND: changes the definition of one function.
 within() { change "$1" "/^[A-Za-z].*[ *]$2\([^;]*$/,/^\}/$3"; }

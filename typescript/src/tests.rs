@@ -1,4 +1,4 @@
-//! What needs no engine. Scripts are played in `tests/scripts`.
+//! What needs no engine. Scripts are played in `runtime/src/matches/machine/scripts`.
 
 mod depth;
 mod packages;

@@ -1,4 +1,4 @@
-// Objects of the project's classes in a match's fields. `tests/scripts/src/carry.rs` has versions that differ.
+// Objects of the project's classes in a match's fields. `runtime/src/matches/machine/scripts/carry.rs` has versions that differ.
 
 import { t } from "rookery";
 import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";

@@ -1,5 +1,5 @@
 // A match that makes random steps with the engine's `create`, `step` and `stepRows`, and with those that a page runs.
-// tests/scripts/src/synced.rs plays it.
+// runtime/src/matches/machine/scripts/synced.rs plays it.
 
 import { type Context, t } from "rookery";
 import { losses } from "../sdk/losses.ts";

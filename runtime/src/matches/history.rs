@@ -157,16 +157,6 @@ impl History {
         &self.part
     }
 
-    /// Makes the base know the rows of its synced state by their keys alone, as a node of 0.2.0 does that has the same base.
-    pub fn know_rows_by_key(&mut self) {
-        self.part.tells_rows_apart = false;
-    }
-
-    /// Makes the base refuse the short forms of `put`, `past` and inputs, as a node of 0.3.0 does that has the same base.
-    pub fn refuse_short_forms(&mut self) {
-        self.part.takes_short_forms = false;
-    }
-
     pub fn into_part(self) -> HostPart {
         *self.part
     }

@@ -391,6 +391,8 @@ mod hostile;
 #[cfg(test)]
 mod images;
 #[cfg(test)]
+mod scripts;
+#[cfg(test)]
 mod stage;
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Offers of schemas, and their way to a gateway. tests/scripts/src/inputs.rs follows the values from the clients to a match.
+//! Offers of schemas, and their way to a gateway. runtime/src/matches/machine/scripts/inputs.rs follows the values from the clients to a match.
 
 use std::sync::Arc;
 

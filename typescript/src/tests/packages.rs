@@ -1,4 +1,4 @@
-//! Which files imports mean. What they do when they run is in `tests/scripts/src/packages.rs`.
+//! Which files imports mean. What they do when they run is in `runtime/src/matches/machine/scripts/packages.rs`.
 
 use std::fs;
 use std::os::unix::fs::symlink;

@@ -1,4 +1,4 @@
-//! WebAssembly among the files. It is run in `tests/scripts/src/wasm.rs`.
+//! WebAssembly among the files. It is run in `runtime/src/matches/machine/scripts/wasm.rs`.
 
 use super::*;
 

@@ -6,14 +6,12 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
-use std::time::Duration;
 
 use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 use rookery_protocol::client::{LeaveReason, Role};
 use rookery_protocol::{PlayerId, Seat};
-use rookery_script::{ENGINE, Project};
 
 use super::super::effect::Effect;
 use super::super::event::{EndReason, Entry, Event, Outcome, Topic};
@@ -22,7 +20,6 @@ use super::stage::{Stage, attachment, engine, occupant, start_record};
 use super::{Applied, Ending, IncludeRing, Match};
 use crate::wasm::Module;
 use crate::wasm::host::LogLevel;
-use crate::wasm::preinit::Budget;
 
 mod handed_over;
 mod kept;
@@ -55,22 +52,9 @@ fn compiled() -> Vec<Candidate> {
     let more = std::env::var_os(MORE).unwrap_or_default();
     let more = std::env::split_paths(&more).filter(|path| !path.as_os_str().is_empty());
     let committed = COMMITTED.iter().copied().map(committed);
+    let script = super::scripts::component(&Path::new(LANGUAGES).join("typescript")).unwrap();
     let components = committed.chain(more).map(|path| read(&path));
-    components.chain([script()]).map(candidate).collect()
-}
-
-/// The component of the TypeScript version, which needs no compiler but ours.
-fn script() -> Vec<u8> {
-    let dir = Path::new(LANGUAGES).join("typescript");
-    let mut project = Project::new(&dir, |path| {
-        std::fs::read_to_string(path).map_err(|error| error.to_string())
-    });
-    let bundle = project.match_logic("match.ts").unwrap();
-    let budget = Budget {
-        cpu: Duration::from_secs(2),
-        memory_bytes: 32 << 20,
-    };
-    engine().preinit_compiled(ENGINE, &bundle, budget, |_| ()).unwrap()
+    components.chain([script]).map(candidate).collect()
 }
 
 fn committed(language: &str) -> PathBuf {

@@ -5,7 +5,7 @@ mod programs;
 mod random;
 mod values;
 
-use rookery_runtime::wasm::Module;
+use crate::wasm::Module;
 
 use super::{BUDGET, ENGINE, class, engine, module, project, started, started_with};
 

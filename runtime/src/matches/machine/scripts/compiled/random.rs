@@ -4,8 +4,8 @@ use std::io::Write;
 use std::ops::Range;
 use std::process::{Command, Stdio};
 
+use crate::matches::event::TrapKind;
 use rookery_features::scaled;
-use rookery_runtime::matches::event::TrapKind;
 use serde_json::json;
 
 use super::{answer, class, interpreted, module, programs, started};
@@ -99,7 +99,10 @@ fn on_node(played: &[Played]) -> Vec<String> {
     let programs: Vec<&String> = played.iter().map(|one| &one.text).collect();
     let input = json!({ "prelude": format!("{PRELUDE}{SHARED}"), "programs": programs }).to_string();
     let mut node = Command::new("node")
-        .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/src/compiled/in-node.mjs"))
+        .arg(concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/src/matches/machine/scripts/compiled/in-node.mjs"
+        ))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()

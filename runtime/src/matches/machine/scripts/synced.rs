@@ -133,7 +133,7 @@ fn a_script_cuts_its_state_to_what_the_node_takes() {
 
 #[test]
 fn the_engine_makes_and_steps_rows_as_a_page_does() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../typescript");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../typescript");
     let bundle = project(&root.canonicalize().unwrap())
         .match_logic("test/random-steps.ts")
         .unwrap();

@@ -1,6 +1,6 @@
 //! A match that puts patches, beside a twin that puts whole tables as on a node of 0.3.0. Both make the same steps, outputs and warnings.
 
-use rookery_runtime::matches::event::Amendment;
+use crate::matches::event::Amendment;
 
 use super::{BUDGET, ENGINE, Event, Module, Saved, Stage, engine, module, project, started_with};
 

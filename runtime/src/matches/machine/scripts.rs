@@ -1,6 +1,5 @@
-//! Scripts (the crate `rookery_script`) as matches. The runtime's conformance suite has the calls of `match.wit`; here is what
+//! Scripts (the crate `rookery_script`) as matches. The conformance suite has the calls of `match.wit`; here is what
 //! only a script can do.
-#![cfg(test)]
 
 mod carry;
 mod compiled;
@@ -11,26 +10,78 @@ mod language;
 mod large_memory;
 mod packages;
 mod resting;
-mod stage;
 mod synced;
 mod wasm;
 
 use std::path::Path;
 use std::time::Duration;
 
+use crate::matches::event::Event;
+use crate::matches::machine::{Applied, Match, Saved};
+use crate::matches::output::{Audience, Body};
+use crate::wasm::preinit::Budget;
+use crate::wasm::{Engine, EngineConfig, Module};
 use rookery_protocol::client::Role;
-use rookery_runtime::matches::event::Event;
-use rookery_runtime::matches::machine::{Applied, Match, Saved};
-use rookery_runtime::wasm::preinit::Budget;
-use rookery_runtime::wasm::{Engine, EngineConfig, Module};
 use rookery_script::{ENGINE, Project};
 
-use self::stage::{Stage, engine, start_record};
+use super::stage::{self, Stage, engine, start_record};
 
 const BUDGET: Budget = Budget {
     cpu: Duration::from_secs(2),
     memory_bytes: 32 << 20,
 };
+
+impl Stage {
+    /// Sends a message, and returns the [`Stage::result`].
+    fn run(&mut self, code: &str) -> String {
+        self.send(1, &serde_json::to_vec(code).unwrap());
+        self.result()
+    }
+
+    /// The outputs of the last event, or why it failed. Messages to seat 1 appear as their text.
+    fn result(&self) -> String {
+        match (&self.last.failure, self.last.log.last()) {
+            (Some(failure), Some((_, line))) if line.starts_with("uncaught") => {
+                format!("{}: {line}", failure.kind.as_str())
+            }
+            (Some(failure), _) => failure.to_string(),
+            (None, _) => {
+                let texts = self
+                    .last
+                    .outputs
+                    .iter()
+                    .map(|output| match (&output.audience, &output.body) {
+                        (Audience::One(1), Body::Data { data }) => String::from_utf8_lossy(data).into_owned(),
+                        (Audience::Everyone, Body::Data { data }) => {
+                            format!("everyone {}", String::from_utf8_lossy(data))
+                        }
+                        other => format!("{other:?}"),
+                    });
+                texts.collect::<Vec<_>>().join(" ")
+            }
+        }
+    }
+
+    /// A copy of the match, made by replaying its history.
+    fn replayed(&self, module: &Module) -> Match {
+        let history = self.game.history().unwrap();
+        let mut copy = Match::from_base(module, history.part().clone(), history.image().cloned()).unwrap();
+        for recorded in history.journal().records() {
+            copy.follow(recorded.unwrap(), module, &mut Applied::default()).unwrap();
+        }
+        copy
+    }
+
+    /// The size of the guest's memory.
+    fn memory_bytes(&self) -> u64 {
+        let budgets = self.game.usage().budgets;
+        budgets
+            .iter()
+            .find(|budget| budget.name == "memory_bytes")
+            .unwrap()
+            .used
+    }
+}
 
 fn project(dir: &Path) -> Project {
     Project::new(dir, |path| {
@@ -39,7 +90,7 @@ fn project(dir: &Path) -> Project {
 }
 
 /// Of the `match.ts` in this directory.
-fn component(dir: &Path) -> Result<Vec<u8>, String> {
+pub(super) fn component(dir: &Path) -> Result<Vec<u8>, String> {
     let bundle = project(dir)
         .match_logic("match.ts")
         .map_err(|error| error.to_string())?;

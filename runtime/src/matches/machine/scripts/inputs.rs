@@ -71,7 +71,7 @@ fn a_plain_input_is_what_the_check_would_make_of_it_and_every_other_is_left_to_t
 #[test]
 fn packed_and_json_inputs_give_the_match_the_same_values_and_the_same_misfits() {
     let transcripts: Vec<Value> =
-        serde_json::from_str(include_str!("../../../clients/transcripts/inputs/seeded.json")).unwrap();
+        serde_json::from_str(include_str!("../../../../../clients/transcripts/inputs/seeded.json")).unwrap();
     let module = module(GAME);
     let schema = Arc::new(InputSchema::parse(module.inputs().unwrap().text()).unwrap());
     let (mut stages, mut gateway) = ([(); 2].map(|()| started(&module, 1)), Unpacker::default());
