@@ -1,9 +1,6 @@
 # shellcheck shell=bash disable=SC2034,SC2154
 # The tables and limits of `scripts/bench game`. site/src/charts.mjs reads some of them by their headings.
 
-# of_before RATIO [LATER]: the limit beside the other build: the ratio beside 0.3.0, and beside a later one LATER or the usual tolerance.
-of_before() { if [[ $before_version == 0.3.0 ]]; then echo "before:$1"; else echo "before:${2:-cost}"; fi; }
-
 # script_head TEXT SCENARIO: the head for `row`s that judge the script beside the others who have played. The caller's `contenders` and
 # `columns` are local.
 script_head() {
@@ -41,7 +38,7 @@ game_templates() {
     local name
     local -A of_bun=([realtime]=1 [arena]=1 [physics]=1.5)
     for name in "${templates[@]}"; do
-        template_table "\`$name\` on one node" "$name" "$(of_before 0.5)" "colyseus-bun:${of_bun[$name]}"
+        template_table "\`$name\` on one node" "$name" before:cost "colyseus-bun:${of_bun[$name]}"
         template_table "\`$name\` on three nodes, with backups" "$name-backups"
     done
     template_table "small rooms of \`physics\`, with backups" physics-ten
@@ -52,8 +49,8 @@ game_bots() {
     for name in "${templates[@]}"; do
         played "$name-bot" || continue
         ((${#contenders[@]})) || script_head "the templates' own bots, each in a second" "$name-bot"
-        row "\`$name\`: CPU" "$name-bot" bot_ms ms "$(of_before 0.333)"
-        row "\`$name\`: bytes up" "$name-bot" up_per_s '' "$(of_before 0.2 1.1)"
+        row "\`$name\`: CPU" "$name-bot" bot_ms ms before:cost
+        row "\`$name\`: bytes up" "$name-bot" up_per_s '' before:1.1
     done
     echo
 }

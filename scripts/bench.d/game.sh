@@ -139,12 +139,11 @@ choose_games() {
 }
 
 bench_game() {
-    local runtimes=(node) ours=() names name who before_version='' nodejs=$peers_dir/node/node_modules/$peer_node/bin/node
+    local runtimes=(node) ours=() names name who nodejs=$peers_dir/node/node_modules/$peer_node/bin/node
     : "${rounds:=3}" "${seconds:=3}" "${warmup:=3}" "${write:=yes}"
     heading+=([script]=script [colyseus]=Colyseus)
     if [[ -n $against ]]; then
-        before_version=$("$against" --version | cut -d' ' -f2)
-        heading[before]="the build $before_version"
+        heading[before]="the build $("$against" --version | cut -d' ' -f2)"
     fi
     choose_games
     install_peers "${runtimes[@]}"

@@ -1,9 +1,16 @@
 # shellcheck shell=bash disable=SC2034,SC2154
 # What a script costs. One game (tests/guests/movers) is played as a script, in Rust, and as a room of Colyseus: without sockets, and
-# through a whole server. Scripts of three sizes are published. workloads.sh has the speed of compiled code.
+# through a whole server.
 
-heading[rust]=Rust
+heading[rust]=Rust heading[interpreted]=interpreted
 movers=tests/guests/movers
+
+# build_script WHO FILE OUT
+build_script() {
+    local flags=()
+    [[ $1 != interpreted ]] || flags=(--no-compile)
+    "$(binary_of "$1")" build "$2" --out "$3" "${flags[@]}" >/dev/null 2>"$scratch/build.err" || die "$2 does not build: $(<"$scratch/build.err")"
+}
 
 # publish_movers WHO: on the node that is up.
 publish_movers() {
@@ -39,65 +46,12 @@ play_movers() {
     echo
 }
 
-# time_publishing WHO NAME FILE...: a version that the node has not seen. The first file is the script.
-time_publishing() {
-    local began dir=$scratch/publish-$2
-    mkdir -p "$dir"
-    cp "${@:3}" "$dir/"
-    echo "export const version = '$2 $round';" >>"$dir/$(basename "$3")"
-    began=$(date +%s%3N)
-    "$(binary_of "$1")" module publish "$dir/$(basename "$3")" --ops "$ops" >/dev/null 2>&1 || die "$3 cannot be published"
-    echo "{\"s\":$(awk -v ms=$(($(date +%s%3N) - began)) 'BEGIN { print ms / 1000 }')}" >"$scratch/$1.publish-$2.$round"
-}
-
-play_publishing() {
-    local who copy name small=$scratch/small.js
-    compare rookery
-    make_workload planck
-    # The three workloads that import no package, four times over.
-    for copy in {1..4}; do
-        for name in loops paths cards; do
-            echo "export const $name$copy = (() => { $(grep -v '^import' "$games/speed/$name.js" | sed 's/^export default/return/') })();"
-        done
-    done | cat "$games/speed/random.js" - >"$small"
-    echo 'export default class Game { static manifest = { name: "small" }; }' >>"$small"
-    # The commands publish with a warm cache.
-    for who in "${contenders[@]}"; do build_script "$who" $movers/match.ts "$scratch/$who.wasm"; done
-    for ((round = 1; round <= rounds; round++)); do
-        for who in $(in_turn "$round" "${contenders[@]}"); do
-            start_node "$(binary_of "$who")" 60s
-            for name in first movers; do time_publishing "$who" $name $movers/{match,movers}.ts; done
-            time_publishing "$who" small "$small"
-            time_publishing "$who" planck "$scratch/planck/"{match,workload}.js
-            stop_server
-        done
-    done
-    head_of_rows "\`module publish\`"
-    row 'the first on a node, which compiles the engine' publish-first s s before:latency
-    row 'the game of a hundred entities' publish-movers s s before:latency
-    row "$(($(wc -c <"$small") / 1000)) kB" publish-small s s most:2 before:latency
-    row 'with planck' publish-planck s s most:20 before:latency
-}
-
 bench_scripts() {
-    local name parts=() workloads=() runtimes=(node)
+    local runtimes=(node)
     local -x XDG_CACHE_HOME=$scratch
     : "${rounds:=6}" "${seconds:=3}" "${warmup:=3}" "${write:=yes}"
-    for name in $(chosen movers publishing workloads); do
-        case $name in
-            movers | publishing) parts+=("$name") ;;
-            workloads) workloads+=(loops planck matter chess paths rbush zod cards immer) ;;
-            *)
-                [[ -n ${speed_steps[$name]-} ]] || die "there is no scenario $name, only movers publishing workloads ${!speed_steps[*]}"
-                workloads+=("$name")
-                ;;
-        esac
-    done
-    if ((${#parts[@]})); then
-        heading[rookery]='a script'
-        for name in "${parts[@]}"; do "play_$name"; done >"$scratch/table"
-        machine >>"$scratch/table"
-        publish scripts < <(cat -s "$scratch/table")
-    fi
-    ((${#workloads[@]} == 0)) || play_workloads "${workloads[@]}"
+    heading[rookery]='a script'
+    play_movers >"$scratch/table"
+    machine >>"$scratch/table"
+    publish scripts < <(cat -s "$scratch/table")
 }

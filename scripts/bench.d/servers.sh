@@ -33,8 +33,7 @@ prepare_servers() {
     case $mode in
         node) tools+=(baseline) ;;
         hostile | restart) tools+=("$mode") ;;
-        datagrams) tools+=(baseline datagrams) ;;
-        scripts) tools+=(runtime messages) ;;
+        scripts) tools+=(runtime) ;;
     esac
     if [[ -z $binaries ]]; then
         [[ $profile != dist ]] || { scripts/dist "${dist_options[@]}" || die "the server was not built"; with_server=(); }

@@ -72,7 +72,6 @@ const LOGICS = {
   "Colyseus on Node.js": "Colyseus",
   "Colyseus on Bun": "Colyseus on Bun",
 };
-const TRANSPORTS = { WebSocket: "WebSocket", Datagrams: "datagrams" };
 const RELAYS = {
   "Bare relay in Rust": "the baseline",
   "Bare relay on Bun": "Bun",
@@ -135,20 +134,7 @@ function cluster() {
   return chart("The cost of a cluster", [of("CPU time for a message", "CPU a message"), of("Round trip of a message, median", "p50")]);
 }
 
-/** @returns {string} */
-function datagrams() {
-  /** @param {string} title @param {string} table @param {string} row */
-  const of = (title, table, row) => panel(title, TRANSPORTS, (column) => figure(table, row, column));
-  return chart("WebSocket and datagrams", [
-    of("2 % loss: freezes of over 150 ms, a minute and player", "2 % loss", "freezes"),
-    of("2 % loss: from an input to the frame that shows it, p99", "2 % loss", "from an input to its frame, p99"),
-    of("No loss: from an input to the frame that shows it, p99", "without loss", "from an input to its frame, p99"),
-    of("No loss: CPU time for a tick of a room", "without loss", "CPU a tick"),
-    of("No loss: bytes a tick and player, with all headers", "without loss", "bytes a tick"),
-  ]);
-}
-
 /** The committed pictures, and how each is made. @type {Record<string, () => string>} */
 export const CHARTS = Object.fromEntries(
-  [rooms, zone, rows, messages, cluster, datagrams].map((draw) => [`docs/images/bench-${draw.name}.svg`, draw]),
+  [rooms, zone, rows, messages, cluster].map((draw) => [`docs/images/bench-${draw.name}.svg`, draw]),
 );

@@ -1,4 +1,4 @@
-// A match with many moving rows, for the Godot client's checks and benchmark.
+// A match with many moving rows, for the Godot client's checks.
 
 import { type Context, type Manifest, type Match, type Seat, t } from "rookery";
 

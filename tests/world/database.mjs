@@ -17,9 +17,8 @@ import { buildGames } from "./rig/games.mjs";
 import { readOptions } from "./rig/options.mjs";
 import { say } from "./rig/site.mjs";
 
-const CPU_RATIO_MAX = 0.6;
-/** No wait may be longer than the released build's. The tenth is for noise. */
-const WAIT_RATIO_MAX = 1.1;
+/** No CPU time or wait may be longer than the released build's. The tenth is for noise. */
+const RATIO_MAX = 1.1;
 /** Two renewals of a node's lease. */
 const IDLE_MS = 5000;
 const PACES = { "one at a time": 1, [`${AT_ONCE} at a time`]: AT_ONCE };
@@ -47,7 +46,7 @@ async function measureCpu(subjects) {
   for (const [pace, atOnce] of Object.entries(PACES)) {
     for (const [at, subject] of subjects.entries()) {
       const played = await subject.cpu(() => subject.play(matches, atOnce));
-      note(subject, `CPU of a match, ${pace} (ms)`, perMatch(played, idle[at]), CPU_RATIO_MAX);
+      note(subject, `CPU of a match, ${pace} (ms)`, perMatch(played, idle[at]), RATIO_MAX);
       note(subject, `time of a match, ${pace} (ms)`, played.result);
       note(subject, "CPU of ending it afterwards (ms)", perMatch(await subject.cpu(() => subject.clear()), idle[at]));
     }
@@ -60,7 +59,7 @@ async function measureWaits(subjects) {
     for (const subject of subjects) {
       // What a request leaves to be done later must not slow the next one.
       const waits = await visit(subject.studio, subject.studio.nodes[at % 3], () => sleep(10));
-      for (const [kind, ms] of Object.entries(waits)) note(subject, `wait for the ${KINDS[kind]} (ms)`, ms, WAIT_RATIO_MAX);
+      for (const [kind, ms] of Object.entries(waits)) note(subject, `wait for the ${KINDS[kind]} (ms)`, ms, RATIO_MAX);
     }
   }
 }

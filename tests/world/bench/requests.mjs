@@ -13,10 +13,9 @@ export const KINDS = {
   end: "end with a prize",
 };
 
-export const quantile = (numbers, share) => numbers.toSorted((a, b) => a - b)[Math.ceil(numbers.length * share) - 1] ?? Number.NaN;
-export const median = (numbers) => quantile(numbers, 0.5);
+export const median = (numbers) => numbers.toSorted((a, b) => a - b)[Math.ceil(numbers.length / 2) - 1] ?? Number.NaN;
 
-export function credit(node, owner, amount) {
+function credit(node, owner, amount) {
   return node.ask("POST", "commits/cards", { key: randomUUID(), ops: [{ op: "add", owner, name: "gold", amount }] });
 }
 

@@ -59,7 +59,7 @@ export async function lag(stage, { lagMs, isPooled }) {
   const { site, studio } = stage;
   const { standby, stream } = await stage.addStandby();
   if (isPooled) studio.settings["store.url"] = storeUrl(await startPooler(site, await site.relay(() => stage.primary)));
-  else await stage.useHosts(standby);
+  else stage.useHosts(standby);
   await stage.begin();
   const [signIns, gap, orders] = [new SignIns(), new Gap(), await prepareOrders(studio)];
   await signIns.prepare(studio.nodes);

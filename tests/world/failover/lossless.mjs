@@ -15,7 +15,7 @@ async function endCalmly(stage, ...checks) {
 
 export async function switchover(stage) {
   const { standby } = await stage.addStandby();
-  await stage.useHosts(standby);
+  stage.useHosts(standby);
   await stage.begin();
   await stage.primary.shutDown();
   await stage.promote(standby);

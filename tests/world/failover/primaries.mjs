@@ -31,7 +31,7 @@ export async function twoPrimaries(stage, { isListed }) {
 /** Starts the nodes with both servers in their URL. */
 async function beginWithStandby(stage) {
   const { standby } = await stage.addStandby();
-  await stage.useHosts(standby);
+  stage.useHosts(standby);
   await stage.begin();
   await stage.awaitReplay(standby);
   return standby;

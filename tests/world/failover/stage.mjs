@@ -22,11 +22,11 @@ export class Stage {
   /** The races that play from the beginning to the end. */
   lasting = [];
 
-  static async create(site, games, { binary, isReleased }) {
+  static async create(site, games, { binary }) {
     const primary = await new Postgres(site, "primary").startEmpty();
     const studio = await Studio.create(site, { games, binary });
     studio.settings["jobs.retry_after"] = "1s";
-    const stage = Object.assign(new Stage(), { site, primary, studio, isReleased });
+    const stage = Object.assign(new Stage(), { site, primary, studio });
     const { record } = stage;
     return Object.assign(stage, {
       races: new Races({ studio, record, patienceMs: PATIENCE_MS }),
@@ -48,10 +48,9 @@ export class Stage {
     return proxies;
   }
 
-  /** Names both servers in the nodes' URL. The released version takes one host only, and gets a proxy that follows `primary`. */
-  async useHosts(standby) {
-    if (this.isReleased) await this.useProxies();
-    else this.studio.settings["store.url"] = storeUrl(this.primary, standby);
+  /** Names both servers in the nodes' URL. */
+  useHosts(standby) {
+    this.studio.settings["store.url"] = storeUrl(this.primary, standby);
   }
 
   async begin() {

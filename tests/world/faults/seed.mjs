@@ -31,8 +31,8 @@ export async function playSeed(seed, site, { games, options, form }) {
   const [patroni, geography] = [new Patroni(site, form.servers), new Geography(DISTANCES)];
   const studio = await Studio.create(site, { games, binary: options.binary, size: REGIONS.length });
   Object.assign(studio.settings, { "backend.gates": "cards", "jobs.retry_after": "1s" }, form.settings);
-  // The released version takes one host only, so its relay follows the primary.
-  await geography.settle(studio, REGIONS, options.isReleased ? [() => patroni.primary] : patroni.members.map((member) => () => member));
+  const servers = patroni.members.map((member) => () => member);
+  await geography.settle(studio, REGIONS, servers);
   await patroni.start();
   say("the database runs");
   await (form.startsFolded ? geography.folded(() => studio.open()) : studio.open());

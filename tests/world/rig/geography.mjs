@@ -29,7 +29,7 @@ export class Geography {
     studio.settings["cluster.seeds"] = nodes.map(({ settings }) => settings["advertise.peer"]).join(",");
   }
 
-  /** Does some work without distances, such as starting a version that cannot start far from its database. */
+  /** Does some work without distances, so that it is quick. */
   async folded(work) {
     this.isFolded = true;
     await work();

@@ -27,7 +27,7 @@ function readSeeds(text = "") {
 export function readOptions({ numbers = {}, flags = [], folders = [], parts, isSeeded }) {
   const typed = (type, names) => names.map((name) => [name, { type }]);
   const texts = ["binary", "released", "logs", ...Object.keys(numbers), ...(parts ? ["only"] : []), ...(isSeeded ? ["seed", "seeds"] : [])];
-  const known = [...typed("string", [...texts, ...folders]), ...typed("boolean", ["only-released", "write", "check", ...flags])];
+  const known = [...typed("string", [...texts, ...folders]), ...typed("boolean", ["write", "check", ...flags])];
   let given;
   try {
     given = parseArgs({ options: Object.fromEntries(known) }).values;
@@ -45,13 +45,11 @@ export function readOptions({ numbers = {}, flags = [], folders = [], parts, isS
     options[name] = isFolder ? resolve(given[name]) : refuse(`--${name}: ${given[name]} is no directory`);
   }
   if (options.only?.some((part) => !parts.includes(part))) refuse(`--only takes ${parts.join(", ")}`);
-  for (const name of ["only", "only-released", ...flags, ...folders])
-    if (given.write && given[name]) refuse(`--write does not go with --${name}`);
+  for (const name of ["only", ...flags, ...folders]) if (given.write && given[name]) refuse(`--write does not go with --${name}`);
   if (given.check) process.exit();
 
   const { ROOKERY_BIN, ROOKERY_RELEASED } = process.env;
   const released = () => program("released", given.released ?? join(ROOKERY_RELEASED ?? "", "rookery"));
-  const isReleased = !!given["only-released"];
-  const binary = isReleased ? released() : program("binary", given.binary ?? ROOKERY_BIN);
-  return { ...options, released, isReleased, binary, logs: resolve(given.logs ?? refuse("say --logs DIR")) };
+  const binary = program("binary", given.binary ?? ROOKERY_BIN);
+  return { ...options, released, binary, logs: resolve(given.logs ?? refuse("say --logs DIR")) };
 }
