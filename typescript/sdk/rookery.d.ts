@@ -86,7 +86,7 @@ export interface Manifest {
   /** The same for `start`, `save` and `load`. Default: 2,000. */
   stateCpuMs?: number;
   /**
-   * Whether the module uses the backend, which nodes of 0.1.0 lack. Default: it does if it declares a part of one, or plainly calls
+   * Whether the module uses the backend. Default: it does if it declares a part of one, or plainly calls
    * `ctx.commit`, `ctx.counter` or their kin.
    */
   backend?: boolean;

@@ -206,7 +206,7 @@ impl Show {
             return Ok(ExitCode::SUCCESS);
         }
         let (status, label) = (status(&shown), label(&shown));
-        // A match without synced state refuses, and so does a node of an earlier version.
+        // A match without synced state refuses.
         let tables = (status == "running").then(|| state::fetch(&client, &shown.id.to_string(), "?values=false"));
         let lacks_backup = shown.status == "running" && shown.durability != "memory" && shown.backup.is_none();
         let mut entries = vec![

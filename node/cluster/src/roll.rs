@@ -116,7 +116,7 @@ impl LocalMember {
         self.roll.0.lock().departures
     }
 
-    /// Whether a ready member is of the previous release.
+    /// Whether a ready member is of the previous release. It remains for programs that call it.
     pub fn has_older(&self) -> bool {
         let members = self.context.cluster().members().borrow().clone();
         members.ready().any(|member| Release::of(member) < Release::CURRENT)

@@ -28,7 +28,7 @@ use rookery_protocol::{Digest, MatchId, NodeLife};
 use self::known_pages::LastSnapshot;
 pub use self::known_pages::{KnownPages, join_parts};
 use self::refresh::RefreshSchedule;
-use super::room::{BackupRule, CapturedRoom, Room, RoomEffect};
+use super::room::{BackupRule, CapturedRoom, KNOWS_ALL_RECORDS, Room, RoomEffect};
 
 /// Frames and effects that wait for the backup before the room takes nothing more. Requests that gateways resend are
 /// answered without an event, so the bound on events does not cover them.
@@ -367,6 +367,7 @@ impl Primary {
             self.step(moment, Input::Executed { events, bytes, records }, room, io);
         }
         let mut inputs = std::mem::take(&mut self.inputs);
+        let has_row = inputs.iter().any(|input| matches!(input, Input::Row(_)));
         for input in inputs.drain(..) {
             if matches!(input, Input::Row(_)) && now_ms < self.begins_alone_by_ms {
                 self.first_backup_by_ms = None;
@@ -378,7 +379,8 @@ impl Primary {
         self.inputs = inputs;
         self.wake(moment, room, io);
         room.set_epoch(self.owner.configuration().epoch);
-        if room.has_older_copy() {
+        // Looking a node up takes a lock, and a backup is replaced only through the row.
+        if has_row && room.has_older_copy() {
             room.set_releases(self.owner.followers().map(|node| io.release_of(node)));
         }
         if let Some(swap) = self.swap.take_if(|_| !pass.is_writing && !pass.is_frozen) {
@@ -510,7 +512,7 @@ impl Primary {
             }
         }
         // The snapshot of a match that is over has its last events as records, which were made for no older release.
-        let is_too_old = |node| io.release_of(node) < room.oldest_release();
+        let is_too_old = |node| io.release_of(node) < room.oldest_release().min(KNOWS_ALL_RECORDS);
         if matches!(&found, Some(BackupChoice::Node(node)) if room.match_end().is_some() && is_too_old(node)) {
             found = Some(BackupChoice::Nobody);
         }

@@ -68,6 +68,7 @@ use self::blame::Blame;
 pub use self::config::{BackupRule, Kin, Resumption, RoomConfig};
 pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
 use self::copying::Copying;
+pub(crate) use self::copying::KNOWS_ALL_RECORDS;
 pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedImage, SavedState};
 use self::grace::Grace;
 use self::inputs::Inputs;

@@ -222,6 +222,6 @@ pub(crate) async fn hand_back_around(matches: &Arc<Matches>, last: impl Future<O
         last_saves::add_images(matches, until).await;
     }
     matches.context.store().release_node(matches.context.local()).await?;
-    // The last node of a cluster leaves no row that names a backup.
+    // The last node of a cluster leaves no row that names a backup, so the next to start need not dissolve those pairs first.
     dissolve_dead_pairs(matches).await
 }

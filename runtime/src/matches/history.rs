@@ -157,6 +157,16 @@ impl History {
         &self.part
     }
 
+    /// Makes the base know the rows of its synced state by their keys alone, as in a match that 0.2.0 has stored.
+    pub fn know_rows_by_key(&mut self) {
+        self.part.tells_rows_apart = false;
+    }
+
+    /// Makes the base refuse the short forms of `put`, `past` and inputs, as in a match that 0.3.0 has stored.
+    pub fn refuse_short_forms(&mut self) {
+        self.part.takes_short_forms = false;
+    }
+
     pub fn into_part(self) -> HostPart {
         *self.part
     }

@@ -15,6 +15,9 @@ const PREVIOUS: (u32, u32) = (0, 4);
 
 const LEASE_MS: u64 = Timing::DEFAULT.node.lasts_ms;
 
+/// What the time between two readings counts at most. During a longer one the database may have been away, for the nodes too.
+const GAP_MS_MAX: u64 = 1_000;
+
 /// The first schema has these columns.
 const OPEN_LIVES: Sql = Sql::both("select name, version, renewed_at from nodes where renewed_at > 0 order by name");
 
@@ -58,8 +61,9 @@ pub(super) fn listed<'a>(nodes: impl IntoIterator<Item = &'a OutdatedNode>) -> S
 /// Tells from successive readings of [`read`] whether an outdated node runs.
 #[derive(Debug, Default)]
 pub(super) struct RenewalWatch {
-    /// The first reading that had nodes, and its time.
+    /// The first reading that had nodes, and the time of the last.
     first: Option<(Vec<OutdatedNode>, u64)>,
+    watched_ms: u64,
 }
 
 impl RenewalWatch {
@@ -68,9 +72,10 @@ impl RenewalWatch {
     /// # Errors
     /// When a node has renewed its row, or registered, since the first reading.
     pub(super) fn have_stopped(&mut self, nodes: &[OutdatedNode], now_ms: u64) -> Result<bool, StoreError> {
-        let (first, since_ms) = self.first.get_or_insert_with(|| (nodes.to_vec(), now_ms));
+        let (first, last_ms) = self.first.get_or_insert_with(|| (nodes.to_vec(), now_ms));
+        self.watched_ms += (now_ms - std::mem::replace(last_ms, now_ms)).min(GAP_MS_MAX);
         if nodes.iter().all(|node| first.contains(node)) {
-            return Ok(now_ms - *since_ms >= LEASE_MS);
+            return Ok(self.watched_ms >= LEASE_MS);
         }
         let latest_ms = nodes.iter().map(|node| node.renewed_at_ms).max().unwrap_or(0);
         let live = nodes.iter().filter(|node| latest_ms - node.renewed_at_ms < LEASE_MS);
@@ -105,8 +110,17 @@ mod tests {
     fn rows_that_stand_still_for_a_lease_are_of_stopped_nodes() {
         let mut watch = RenewalWatch::default();
         assert!(!watch.have_stopped(&[node("a", 5), node("b", 7)], 100).unwrap());
-        assert!(!watch.have_stopped(&[node("b", 7)], 99 + LEASE_MS).unwrap());
+        for now_ms in (349..100 + LEASE_MS).step_by(250) {
+            assert!(!watch.have_stopped(&[node("b", 7)], now_ms).unwrap());
+        }
         assert!(watch.have_stopped(&[node("b", 7)], 100 + LEASE_MS).unwrap());
+    }
+
+    #[test]
+    fn an_outage_of_the_database_does_not_show_that_nodes_have_stopped() {
+        let mut watch = RenewalWatch::default();
+        watch.have_stopped(&[node("a", 5)], 0).unwrap();
+        assert!(!watch.have_stopped(&[node("a", 5)], 3 * LEASE_MS).unwrap());
     }
 
     #[test]

@@ -20,6 +20,9 @@ use super::effect::MatchEnd;
 use super::streams::Streams;
 use crate::stream::Stream;
 
+/// The first release that replays every kind of record as this one does. A new kind raises it to [`Release::CURRENT`].
+pub(crate) const KNOWS_ALL_RECORDS: Release = Release::PREVIOUS;
+
 /// What the copies of one room lack.
 #[derive(Debug)]
 pub(super) struct Copying {

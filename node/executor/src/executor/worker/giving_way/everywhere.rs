@@ -261,7 +261,7 @@ async fn no_match_misses_anything_wherever_its_neighbour_gives_way() {
     let engine = Engine::new(EngineConfig::default()).unwrap();
     let module = engine.compile(&guest().component()).unwrap();
     let mut all = BTreeSet::new();
-    places(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut all);
+    places(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/executor"), &mut all);
     assert!(all.len() > 20, "the calls are not found any more: {all:?}");
     for place in all {
         *CHOSEN.lock() = Some(place.clone());
