@@ -96,7 +96,7 @@ select_changed() {
     for crate in $(printf '%s\n' "${tested[@]}" | sort -u); do
         selection+=" | package($crate)"
         case $crate in
-            rookery) steps+=(cluster upgrade "${playing[@]}") selection+=' | package(rookery-tests)' ;;
+            rookery) steps+=(cluster upgrade packages "${playing[@]}") selection+=' | package(rookery-tests)' ;;
             rookery-tests) steps+=(cluster upgrade measured) ;;
             rookery-mesh-tests) steps+=(cluster measured) ;;
             rookery-fuzz | rookery-fuzzing) steps+=(unit fuzz) ;;

@@ -16,9 +16,12 @@ earlier="($(tests_that_need earlier))"
 # These run after the other steps, so that the older versions are built while those wait.
 with_older="($released | $earlier)"
 from_source="($(tests_that_need rebuilt))"
+# One test on real processes for each promise that CONTRIBUTING.md lists.
+promises=$(sed -n '/^| promise | test in/,/^$/p' CONTRIBUTING.md | grep -oP '\w+(?=…)' | sed 's/.*/test(&)/' | paste -sd '|')
 # The tests of each step.
 declare -A tests_of=(
     [unit]="(not $processes) - $slow - $from_source"
+    [promises]="binary(layers) | ((binary(cluster) | binary(chaos)) & ($promises))"
     [cluster]="$processes - binary(upgrade) - $released - test(measured) - $slow"
     [measured]="($processes & test(measured)) - $slow"
     [slow]="$slow - $earlier"
@@ -30,39 +33,29 @@ declare -A tests_of=(
 # compiling COMMAND...: whatever builds the workspace runs through this. With another compiler cargo would build our crates again.
 compiling() { if [ -n "$lints_in_build" ]; then RUSTC_WORKSPACE_WRAPPER=clippy-driver "$@"; else "$@"; fi; }
 
-build() {
-    if asked "${queued[@]}" sim portable; then
-        echo 'building the tests'
-        cargo nextest list --locked "${packages[@]}" --list-type binaries-only --message-format json > "$bin/tests.json" || return
-        cargo metadata --locked --format-version 1 --no-deps > "$bin/packages.json" || return
-    fi
+build_tests() { ! asked "${queued[@]}" sim portable || timed build-tests compiling list_tests; }
+
+# The file that it writes last says that it has succeeded.
+list_tests() {
+    cargo nextest list --locked "${packages[@]}" --list-type binaries-only --message-format json > "$bin/tests.json" &&
+        cargo metadata --locked --format-version 1 --no-deps > "$bin/packages.json"
+}
+
+build_server() {
     if [ -n "${ROOKERY_BIN:-}" ] && [[ ${steps[*]} =~ ^(csharp|godot|manual|world|lives|online)$ ]]; then
         [ "$ROOKERY_BIN" -ef "$bin/rookery" ] || cp --remove-destination "$ROOKERY_BIN" "$bin/rookery" || return
-    elif asked cluster measured slow upgrade earlier rebuilt guests types toolchains bench portable "${playing[@]}"; then
+    elif asked promises cluster measured slow upgrade earlier rebuilt guests types packages toolchains bench portable "${playing[@]}"; then
         echo 'building the server'
-        cargo build --locked --quiet --bins -p rookery -p rookery-tests -p rookery-mesh-tests -p rookery-component -p rookery-features || return
+        cargo build --locked --bins -p rookery -p rookery-tests -p rookery-mesh-tests -p rookery-component -p rookery-features || return
         cp --remove-destination "$target"/debug/{rookery,mesh_node,baseline,machine,componentize} "$bin/" || return
     fi
 }
 
-# Builds the modules and the packages. Each of these leaves a core idle for most of its time, so they run side by side.
-build_the_rest() {
-    local job jobs=() status=0
-    ! asked rebuilt || { quietly=yes timed modules build_guests & jobs+=($!); }
-    ! asked guests || asked rebuilt || { quietly=yes timed module build_one_guest & jobs+=($!); }
-    ! asked packages windows || { quietly=yes timed package compiling scripts/package --debug & jobs+=($!); }
-    for job in "${jobs[@]}"; do wait "$job" || status=1; done
-    return $status
-}
+build_modules() { ! asked rebuilt || quietly=yes timed modules build_guests; }
 
 build_older_versions() {
     ! is_queued "$released" || timed released scripts/tools/released
     ! is_queued "$earlier" || timed earlier scripts/tools/released --earlier
-}
-
-# One example from source, and with it the half of the SDK that exists only on wasm32.
-build_one_guest() {
-    scripts/wasm-target && CARGO_TARGET_DIR=$target/guests "$bin/rookery" build examples/village --out "$bin/village.wasm"
 }
 
 # The example modules from source, and the conformance match in the languages whose compilers are here.
@@ -93,7 +86,7 @@ built=(--binaries-metadata "$bin/tests.json" --cargo-metadata "$bin/packages.jso
 
 count_of() { cargo nextest list "${built[@]}" --message-format oneline -E "$1" | wc -l; }
 
-# nextest PROFILE FILTERSET: runs these tests from what `build` has built. It calls no cargo, so other steps can compile meanwhile.
+# nextest PROFILE FILTERSET: runs these tests from what `build_tests` has built. It calls no cargo, so other steps can compile meanwhile.
 nextest() {
     local name=$1 filter="($2) & ($selection)" need lacking count status
     for need in $(unmet_needs); do

@@ -40,7 +40,7 @@ short_without() { [ -n "$is_short" ] && echo "$*" >> "$logs/left-out"; }
 say_what_is_left_out() {
     local step others=()
     printf '\n== left out\n'
-    for step in "${everything[@]}"; do asked "$step" || others+=("$step"); done
+    for step in "${everything[@]}"; do asked "$step" "${step/promises/cluster}" || others+=("$step"); done
     {
         [ ${#others[@]} = 0 ] || echo "the steps ${others[*]}"
         [ "$selection ${packages[*]}" = 'all() --workspace' ] || echo 'the Rust tests that were not selected'

@@ -38,8 +38,10 @@ step_docs() { counted compiling cargo test --locked --quiet --workspace --doc; }
 
 step_rustdoc() { RUSTDOCFLAGS='-D warnings -A rustdoc::private_intra_doc_links' linting doc --no-deps; }
 
-# The rules of the example matches, played natively on the SDK's mock host.
+# The rules of the example matches, played natively on the SDK's mock host. One is built from source, with the half of the SDK that exists
+# only on wasm32.
 step_guests() {
+    asked rebuilt || { scripts/wasm-target && CARGO_TARGET_DIR=$target/guests "$bin/rookery" build examples/village --out "$bin/village.wasm"; } || return
     CARGO_TARGET_DIR=$target/guests counted cargo test --locked --quiet --manifest-path examples/Cargo.toml
 }
 

@@ -50,7 +50,7 @@ install_tools() {
     ! asked godot || python3 -c 'import ensurepip' 2> /dev/null || wanted+=(python3-venv:python3-venv)
     ! asked shell workflows || wanted+=(shellcheck:shellcheck)
     from_debian "${wanted[@]}" || return
-    ! asked unit cluster measured slow upgrade earlier rebuilt sim portable || for_cargo cargo-nextest 0.9.143 || return
+    ! asked unit promises cluster measured slow upgrade earlier rebuilt sim portable || for_cargo cargo-nextest 0.9.143 || return
     ! asked csharp || install_dotnet || return
     # The short form exports nothing.
     ! asked godot || { if [ -n "${is_short:-}" ]; then install_godot; else install_godot template; fi && install_gdtoolkit; } || return
