@@ -50,6 +50,7 @@ impl Choice {
         ) {
             (Some((_, list)), _) => listed(list, ']', ","),
             (None, Some((_, list))) => listed(list, '[', " - "),
+            (None, None) if name == "--class" && text.contains("<NAME>") => vec!["State".into()],
             (None, None) => placeholder.map(sample).map(Into::into).into_iter().collect(),
         };
         let is_ours = !["--help", "--version"].contains(&name);

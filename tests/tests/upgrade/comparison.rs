@@ -51,6 +51,7 @@ const OF_TWO: &[&str] = &[
     "nodes",
     "client",
     "peer",
+    "url",
     // What a match takes, and how a busy machine fares.
     "bytes",
     "health",
@@ -188,8 +189,9 @@ impl Comparison {
     }
 }
 
+/// A link to watch a match begins with 4.
 fn is_id(word: &str) -> bool {
-    word.len() == ID_LEN && word.starts_with('0')
+    word.len() == ID_LEN && word.starts_with(['0', '4'])
 }
 
 /// Each release refers to a page of the manual by the place that it has in that release.

@@ -40,6 +40,7 @@ const OF_THE_MOMENT: &[&str] = &[
     "refresh_token",
     "resume_token",
     "nodes",
+    "url",
     "resumed",
     "seq",
     "now",

@@ -23,6 +23,7 @@ async fn passwords_audiences_marks_and_releases_work_between_both_versions() {
         let knowing = json!({"match": id, "password": "right"});
         ana.ask("match.join", knowing.clone()).await.unwrap();
         eve.ask("watch.join", knowing.clone()).await.unwrap();
+        ana.send_unnumbered(&id, json!({"type": "count"})).await;
         output(&ana, &id, |data| data["watchers"] == 1).await;
         eve.push_of("watch.clip").await;
 

@@ -25,7 +25,7 @@ export const functions = {
 } satisfies Functions;
 
 // One row changes at a time, so the script puts patches.
-const State = t.struct({ rows: t.map(t.int(), t.struct({ sum: t.int() })) });
+const State = t.struct({ rows: t.map(t.int(), t.struct({ last: t.int() })) });
 
 class Total {
   #value: number;
@@ -46,9 +46,9 @@ class Total {
 export default class Tally implements Match {
   static manifest: Manifest = { name: "tally", maxPlayers: 10, maxSpectators: 1, durability: "stored" };
   static schema = State;
-  static inputs = t.tagged({ add: t.struct({ add: t.int() }), overdraw: t.struct({}) });
+  static inputs = t.tagged({ add: t.struct({ add: t.int() }), count: t.struct({}), overdraw: t.struct({}) });
 
-  state = State.create({ rows: new Map(Array.from({ length: 100 }, (_, key) => [key, { sum: 0 }])) });
+  state = State.create({ rows: new Map(Array.from({ length: 100 }, (_, key) => [key, { last: 0 }])) });
   total = new Total(0);
   // Not JSON, so that the engine's own way of saving fields is needed.
   shares = new Map<Seat, number>();
@@ -57,11 +57,17 @@ export default class Tally implements Match {
     if (role === "spectator") console.log("a spectator has come");
   }
 
-  signal(ctx: Context, { topic, data }: { topic: string; data: unknown }): void {
-    if (topic === "audience") ctx.send("everyone", data);
+  // It tells everyone once that somebody watches.
+  timer(ctx: Context): void {
+    if (ctx.watchers > 0) ctx.send("everyone", { watchers: ctx.watchers });
+    else ctx.setTimer(1, 100);
   }
 
-  message(ctx: Context, from: Seat, input: { type: "add"; add: number } | { type: "overdraw" }): void {
+  message(ctx: Context, from: Seat, input: { type: "add"; add: number } | { type: "count" } | { type: "overdraw" }): void {
+    if (input.type === "count") {
+      this.timer(ctx);
+      return;
+    }
     if (input.type === "overdraw") {
       ctx.commit("debt").add(null, "gold", -1);
       ctx.mark("overdrawn");
@@ -71,7 +77,7 @@ export default class Tally implements Match {
     }
     const sum = this.total.add(input.add);
     if (input.add >= 100) ctx.mark(`reached ${sum}`);
-    this.state.rows.get(from)!.sum = sum;
+    this.state.rows.get(from)!.last = sum;
     this.shares.set(from, (this.shares.get(from) ?? 0) + input.add);
     ctx.send("everyone", { sum, share: this.shares.get(from) });
   }

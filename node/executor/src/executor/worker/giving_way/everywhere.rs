@@ -170,24 +170,37 @@ impl Triplets {
             answer: Some((1, Ok(Vec::new()))),
         });
         self.have_heard(1).await;
-        self.tell(|number| {
-            let body = UpBody::Input {
-                seat: 1,
-                attachment: 1,
-                n: 1,
-                id: None,
-                data: "!".into(),
-            };
-            let up = Up { body, ..join(number) };
-            RoomCommand::Up { from: life(), up }
-        });
-        self.have_heard(3).await;
+        let (seat, attachment) = (1, 1);
+        let input = UpBody::Input {
+            seat,
+            attachment,
+            n: 1,
+            id: None,
+            data: "!".into(),
+        };
+        let frame_input = UpBody::FrameInput {
+            seat,
+            attachment,
+            n: 2,
+            seen_ms: None,
+            data: "!".into(),
+        };
+        for (body, times) in [(input, 3), (frame_input, 5)] {
+            self.tell(|number| {
+                let up = Up {
+                    body: body.clone(),
+                    ..join(number)
+                };
+                RoomCommand::Up { from: life(), up }
+            });
+            self.have_heard(times).await;
+        }
         let (collection, key) = ("items".into(), "sword".into());
         self.push([Command::Every(EachMatch::ContentChanged { collection, key })]);
-        self.have_heard(4).await;
+        self.have_heard(6).await;
         let data = || "1".to_owned();
         self.request(|reply| RoomCommand::Signal { data: data(), reply }).await;
-        self.have_heard(5).await;
+        self.have_heard(7).await;
 
         let (begun, _saves) = mpsc::unbounded_channel();
         let wanted = begun.clone();
