@@ -49,6 +49,7 @@ play_movers() {
 bench_scripts() {
     local runtimes=(node)
     local -x XDG_CACHE_HOME=$scratch
+    [[ -z $only ]] || die 'scripts has one scenario: leave out --only'
     : "${rounds:=6}" "${seconds:=3}" "${warmup:=3}" "${write:=yes}"
     heading[rookery]='a script'
     play_movers >"$scratch/table"

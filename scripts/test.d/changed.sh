@@ -66,7 +66,7 @@ select_changed() {
             deploy/packages/* | tests/packages/online*) steps+=(online) ;;&
             scripts/checks/kubernetes | scripts/checks/online) steps+=(shell "${file##*/}") ;;
             deploy/* | tests/packages/*) steps+=(scripts packages) changed+=(rookery-tests) ;;
-            tests/rig/*) steps+=(scripts client csharp godot browser packages manual upgrade slow world lives) changed+=(rookery-tests) ;;
+            tests/rig/*) steps+=(scripts client csharp godot browser packages manual upgrade slow world lives toolchains) changed+=(rookery-tests) ;;
             tests/launch/*) steps+=(scripts upgrade slow earlier world lives) changed+=(rookery-tests) ;;
             tests/world/lives*) steps+=(scripts lives) ;;
             tests/world/* | scripts/tools/world) steps+=(shell scripts world lives) ;;

@@ -125,7 +125,10 @@ run_queued() {
 }
 
 run_queue() {
-    local rebuilt
+    local rebuilt promise
+    ! asked promises || for promise in ${promises//|/ }; do
+        (($(count_of "$promise") > 0)) || { echo "CONTRIBUTING.md names a test that does not exist: $promise" && return 1; }
+    done
     if asked rebuilt; then
         rebuilt=$(printf '%s:' "$target"/languages/*.wasm)
         export ROOKERY_REBUILT_MODULES=$target/modules ROOKERY_CONFORMANCE=${rebuilt%:}

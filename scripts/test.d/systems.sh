@@ -28,6 +28,7 @@ step_portable() { ROOKERY_PLATFORM=portable nextest portable "${tests_of[cluster
 # It adds to the packages of a build for debugging, whose binary is the other side when recordings and data move between the systems.
 step_windows() (
     local variables work status=0
+    [ -d "$target/packages" ] || return
     variables=$(scripts/tools/cross-target build $windows_target) && eval "$variables" || return
     echo 'building for Windows'
     cargo build --locked --release --target $windows_target -p rookery || return

@@ -59,7 +59,7 @@ function seedReport(seed, { record }, faults, lag) {
 }
 
 const options = readOptions({ flags: ["short"], isSeeded: true });
-// 0.3.0 does not start far from its database, which would hide its other faults. The short form saves a quarter of a minute.
+// Starting without distances saves the short form a quarter of a minute.
 const form = { ...(options.short ? SHORT : FULL), startsFolded: options.short };
 const games = await buildGames(options);
 const rows = [];

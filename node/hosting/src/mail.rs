@@ -1,6 +1,6 @@
 //! Routes mail between matches, and looks up the nodes of their targets.
 //!
-//! The router decides nothing and keeps only a cache. The rules are in `owner::room::mail`, and a message or receipt
+//! The router decides nothing and keeps only a cache. The rules are in `executor::room::mail`, and a message or receipt
 //! that is lost here is resent by the match that waits for it. Mail between matches of this node takes the same way,
 //! but without the mesh.
 

@@ -1,7 +1,7 @@
 //! Copies of matches on other nodes: backups, and the copy by which a match moves while it plays. The protocol and its proof are in the
 //! crate `rookery_ownership`. This is its driver.
 //!
-//! An owner's machine lives with its room (`owner::primary`), and reaches others through [`Replicator`]. The machines of this node's copies
+//! An owner's machine lives with its room (`executor::primary`), and reaches others through [`Replicator`]. The machines of this node's copies
 //! are in `copies`. `choice` says where backups go, `rows` asks the database for both, `transfer` carries large messages, and `hosting::promotion` makes a match of a copy.
 //!
 //! A match is created without a backup, and gets its first one as it gets every later one: snapshot, acknowledgement, swap. A node

@@ -1,5 +1,5 @@
 //! Takes a match back to the old version of its module when the new one keeps failing. The match's room asks for that
-//! (`owner::room::watch`), and rests meanwhile: its inputs wait. `owner::rollback` finds the state.
+//! (`executor::room::upgrade_watch`), and rests meanwhile: its inputs wait. `executor::rollback` finds the state.
 //!
 //! Invariant: the match either runs the old version again or is told why it stays, unless it has left this node.
 

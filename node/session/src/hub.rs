@@ -5,7 +5,7 @@
 //! private rooms, `shortcuts` offers clients the owner of their matches, `player` finds the match in which a player is, and `names` follows
 //! the changes of players' names. `settlements` tells sessions what became of unconfirmed results.
 //! `seats` finds all seats of a player, and `passwords` checks those of rooms.
-//! The rules of a match are in `session::link` on this side and in `hosting::owner::room` on the owner's.
+//! The rules of a match are in `session::link` on this side and in `executor::room` on the owner's.
 //! The database is not on the path of a message: it is asked when a match is joined for the first time, or when its
 //! owner has changed.
 
