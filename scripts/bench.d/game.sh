@@ -142,9 +142,7 @@ bench_game() {
     local runtimes=(node) ours=() names name who nodejs=$peers_dir/node/node_modules/$peer_node/bin/node
     : "${rounds:=3}" "${seconds:=3}" "${warmup:=3}" "${write:=yes}"
     heading+=([script]=script [colyseus]=Colyseus)
-    if [[ -n $against ]]; then
-        heading[before]="the build $("$against" --version | cut -d' ' -f2)"
-    fi
+    [[ -z $against ]] || heading[before]="the build $("$against" --version | cut -d' ' -f2)"
     choose_games
     install_peers "${runtimes[@]}"
     "$nodejs" --no-warnings scripts/peers/game/bundle.ts "$peers_dir/node"

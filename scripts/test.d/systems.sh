@@ -4,6 +4,7 @@
 source scripts/test.d/wine.sh
 
 windows_target=x86_64-pc-windows-gnu
+checked_systems=("$windows_target" aarch64-apple-darwin)
 
 # lint_for TARGET SELECTION...: Clippy, with any warning as a failure. Most tests are written for Unix, and are left out.
 lint_for() (
@@ -13,7 +14,10 @@ lint_for() (
 )
 
 # The whole product takes longer than CI has. A test keeps what differs between systems in this crate.
-step_platform() { lint_for $windows_target -p rookery-platform && lint_for aarch64-apple-darwin -p rookery-platform; }
+step_platform() {
+    local system
+    for system in "${checked_systems[@]}"; do lint_for "$system" -p rookery-platform || return; done
+}
 
 step_cross() {
     local system
