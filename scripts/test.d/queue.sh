@@ -35,11 +35,13 @@ compiling() { if [ -n "$lints_in_build" ]; then RUSTC_WORKSPACE_WRAPPER=clippy-d
 
 build_tests() { ! asked "${queued[@]}" sim portable || timed build-tests compiling list_tests; }
 
-# The file that it writes last says that it has succeeded.
 list_tests() {
     cargo nextest list --locked "${packages[@]}" --list-type binaries-only --message-format json > "$bin/tests.json" &&
         cargo metadata --locked --format-version 1 --no-deps > "$bin/packages.json"
 }
+
+# Whether tests of the queue are asked for, and were built.
+has_queue() { asked "${queued[@]}" && [ -e "$bin/packages.json" ]; }
 
 build_server() {
     if [ -n "${ROOKERY_BIN:-}" ] && [[ ${steps[*]} =~ ^(csharp|godot|manual|world|lives|online)$ ]]; then
@@ -117,7 +119,7 @@ queued_tests() {
 # is_queued FILTERSET: whether this run has such a test. If they cannot be listed it has, so that the error fails the run.
 is_queued() {
     local count
-    asked "${queued[@]}" && { ! count=$(count_of "$(queued_tests) & ($selection) & ($1)") || ((count > 0)); }
+    has_queue && { ! count=$(count_of "$(queued_tests) & ($selection) & ($1)") || ((count > 0)); }
 }
 
 run_queued() {
