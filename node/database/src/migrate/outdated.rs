@@ -15,7 +15,7 @@ const PREVIOUS: (u32, u32) = (0, 4);
 
 const LEASE_MS: u64 = Timing::DEFAULT.node.lasts_ms;
 
-/// What the time between two readings counts at most. During a longer one the database may have been away, for the nodes too.
+/// The most that a gap between two readings adds to the watched time. In a longer gap the database may have been down, so no node could renew.
 const GAP_MS_MAX: u64 = 1_000;
 
 /// The first schema has these columns.

@@ -44,7 +44,7 @@ const OVERTAKEN_MAX: usize = 64;
 /// A join, named by its gateway, its stream and its number.
 type JoinId = (NodeLife, u64, u64);
 
-/// What a room remembers of joins.
+/// The part of a room that decides joins, with the state that it keeps between them.
 #[derive(Debug, Default)]
 pub(super) struct Admissions {
     /// The joins that wait for `start`.
@@ -222,7 +222,7 @@ impl Admissions {
 /// A connection gets a seat that its player has.
 pub(super) struct Takeover {
     pub(super) role: Role,
-    /// What the seat's previous connection is told, if that is another one.
+    /// The notice for the connection that has lost this seat, if there is one.
     pub(super) notice: Option<Item>,
 }
 

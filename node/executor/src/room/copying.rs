@@ -1,4 +1,4 @@
-//! What a room owes those who keep a copy of it: its backup, and the store if the match is recorded whole.
+//! Collects a room's changes and snapshots for its backup, and for the store if the match is recorded whole.
 //!
 //! Pure. `primary` decides who has a copy and when it is sent. Invariant: the owner makes no record that one of the copies would replay
 //! differently. So a new kind of record waits until [`Copying::oldest_release`] knows it.
@@ -23,7 +23,7 @@ use crate::stream::Stream;
 /// The first release that replays every kind of record as this one does. A new kind raises it to [`Release::CURRENT`].
 pub(crate) const KNOWS_ALL_RECORDS: Release = Release::PREVIOUS;
 
-/// What the copies of one room lack.
+/// The part of a room that tracks unsent changes, and the oldest release among its copies.
 #[derive(Debug)]
 pub(super) struct Copying {
     oldest_release: Release,
@@ -32,7 +32,7 @@ pub(super) struct Copying {
     is_tape_due: bool,
 }
 
-/// What a backup is told of a room besides its match and its streams.
+/// A room's last save, end and last upgrade, which its backup gets beside the match and the streams.
 #[derive(Clone, Copy)]
 pub(super) struct Progress<'a> {
     pub(super) saved_event: u64,
@@ -68,7 +68,7 @@ impl Copying {
         !self.is_changed && streams.iter().all(|stream| stream.is_quiet(part.state()))
     }
 
-    /// What has changed since the last call, and how many events that were.
+    /// Takes the room's changes since the last call, with their number of events.
     pub(super) fn take_changes(
         &mut self,
         now_ms: u64,

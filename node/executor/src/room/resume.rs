@@ -74,7 +74,7 @@ impl Room {
         self.copying.is_quiet(self.game.part(), &self.streams)
     }
 
-    /// What has changed since the last call, and how many events that were.
+    /// Takes the room's changes since the last call, with their number of events.
     pub fn take_changes(&mut self, now_ms: u64) -> Option<(u64, Changes)> {
         let progress = progress_of(&self.life, &self.saving, &self.upgrade_watch);
         (self.copying).take_changes(now_ms, &mut self.game, &mut self.streams, progress)
