@@ -1,6 +1,7 @@
 //! A commit and its outcome as data, and how the request of a match or the end of a function becomes one. `subjects` applies it.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::fmt;
 
 use rookery_protocol::{GroupId, MatchId, PlayerId};
@@ -55,6 +56,23 @@ pub struct Commit {
     pub social: SocialLimits,
     /// Set if its keys count against the limit of its player. A node sets it for players' own calls.
     pub receipt_limit: Option<ReceiptLimit>,
+    /// Set for the commit of a match, whose own key is the first of `keys`.
+    #[serde(default)]
+    pub ops_check: Option<OpsCheck>,
+}
+
+/// Tells a repeat of a match's commit from another commit under the same key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpsCheck {
+    /// The digest of the operations, which is stored with the key.
+    pub digest: i64,
+    /// Whether a known key with another digest refuses the commit.
+    pub is_strict: bool,
+}
+
+impl OpsCheck {
+    /// The error of a strict commit whose key is known with other operations.
+    pub const REUSED: &str = "key_reused";
 }
 
 /// How much the receipts of one player's calls may take.
@@ -108,6 +126,12 @@ pub enum Committed {
     /// The result of each operation.
     Applied(Vec<Value>),
     Repeat(Receipt),
+    /// A repeat whose operations differ from the first ones under the match's own key. Only a commit with an [`OpsCheck`] gets it.
+    Reused {
+        /// The key, as the match has given it.
+        key: String,
+        first: Receipt,
+    },
     /// The places in [`Commit::seen`] of what has changed.
     Stale(Vec<usize>),
     Refused(Rejection),
@@ -141,10 +165,21 @@ impl Committed {
         let result = |results: &[Value], repeat| json!({ "results": results, "repeat": repeat }).to_string();
         match self {
             Self::Applied(results) => Ok(result(&results, false)),
+            Self::Reused { first, .. } => Self::Repeat(first).answer(),
             Self::Repeat(Receipt::Results(results)) => Ok(result(&results, true)),
             Self::Repeat(Receipt::Data(_) | Receipt::Refused(_)) => Ok(result(&[], true)),
             Self::Refused(rejection) => Err(rejection),
             Self::Stale(_) => unreachable!("a match's commit depends on no reads"),
+        }
+    }
+
+    /// The line for the match's log if the answer hides that the operations were dropped.
+    pub fn warning(&self) -> Option<String> {
+        match self {
+            Self::Reused { key, .. } => Some(format!(
+                "the commit {key:?} was not applied: its key was used before with other operations, and it got their results"
+            )),
+            Self::Applied(_) | Self::Repeat(_) | Self::Stale(_) | Self::Refused(_) => None,
         }
     }
 }
@@ -217,6 +252,7 @@ impl Commit {
             receipt: None,
             social: SocialLimits::default(),
             receipt_limit: None,
+            ops_check: None,
         }
     }
 
@@ -236,17 +272,18 @@ impl Commit {
         owners.chain(self.player.map(|player| player.to_string()))
     }
 
-    /// Completes the commit with the keys and operations of a match's request `commit`.
+    /// Completes the commit with the keys and operations of a match's request `commit`. `serial` is a text that no other request of
+    /// the match has. It stands for the key if the request has none.
     ///
     /// # Errors
     /// `invalid`.
-    pub fn of_match(self, match_id: MatchId, request: &str, keep_ms: u64) -> Result<Self, Rejection> {
-        self.of_request(&match_id, request, keep_ms, &mut op::player)
+    pub fn of_match(self, (match_id, serial): (MatchId, &str), request: &str, keep_ms: u64) -> Result<Self, Rejection> {
+        self.of_request((&match_id, serial), request, keep_ms, &mut op::player)
     }
 
     pub(crate) fn of_request(
         mut self,
-        match_id: &dyn fmt::Display,
+        (match_id, serial): (&dyn fmt::Display, &str),
         request: &str,
         keep_ms: u64,
         players: ReadPlayer,
@@ -256,17 +293,32 @@ impl Commit {
         struct Asked<'a> {
             #[serde(rename = "op")]
             _op: IgnoredAny,
-            key: String,
+            key: Option<String>,
+            #[serde(default)]
+            strict: bool,
             once: Option<String>,
             #[serde(borrow)]
             ops: Vec<&'a RawValue>,
         }
-        let Asked { key, once, ops, .. } = op::read(request)?;
-        let scope = format_args!("match/{match_id}");
-        self.keys.push(CommitKey::chosen(scope, &key, keep_ms)?);
+        let Asked {
+            key, strict, once, ops, ..
+        } = op::read(request)?;
+        self.keys.push(match &key {
+            Some(key) => CommitKey::chosen(format_args!("match/{match_id}"), key, keep_ms)?,
+            // An author's key has a slash after the match's id.
+            None => CommitKey {
+                key: format!("match/{match_id}#{serial}"),
+                keep_ms,
+            },
+        });
         self.keys
             .extend(once.map(|once| CommitKey::once(&once, keep_ms)).transpose()?);
         self.ops = Op::read_each(&self.namespace, &ops, players)?;
+        self.ops_check = Some(OpsCheck {
+            digest: digest_of(&ops)?,
+            // A commit without a key must never get the results of another.
+            is_strict: strict || key.is_none(),
+        });
         Ok(self)
     }
 
@@ -324,8 +376,35 @@ impl Commit {
         commit
     }
 
+    /// A match's own key with the namespace, and the check of the operations under it.
+    pub fn checked_key(&self) -> Option<((String, String), OpsCheck)> {
+        let check = self.ops_check?;
+        Some((self.key_names().next()?, check))
+    }
+
     /// Its keys, each with the namespace.
     pub fn key_names(&self) -> impl Iterator<Item = (String, String)> {
         self.keys.iter().map(|key| (self.namespace.clone(), key.key.clone()))
     }
+}
+
+/// FNV-1a over the fields of each operation, whatever their order and without those that are `null`, so that SDKs agree. Digests are
+/// stored, so this must never change.
+fn digest_of(ops: &[&RawValue]) -> Result<i64, Rejection> {
+    let mut digest: u64 = 0xcbf2_9ce4_8422_2325;
+    // JSON has no zero byte, so one ends each text.
+    let mut take = |text: &str| {
+        for byte in text.bytes().chain([0]) {
+            digest = (digest ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+        }
+    };
+    for op in ops {
+        let fields: BTreeMap<String, &RawValue> = op::read(op.get())?;
+        for (name, value) in fields.iter().filter(|(_, value)| value.get() != "null") {
+            take(name);
+            take(value.get());
+        }
+        take("");
+    }
+    Ok(digest as i64)
 }

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use rookery_protocol::{ErrorCode, SessionId};
+use serde_json::Value;
 
 use self::players::Players;
 pub use self::queue::{Failure, Job, Queue};
@@ -20,7 +21,7 @@ use crate::commit::{BadEnd, Commit, CommitKey, Committed, Op, Receipt, Seen};
 use crate::counters::Line;
 use crate::jobs::{Enqueue, JobTarget};
 use crate::notifications::Notify;
-use crate::op::Rejection;
+use crate::op::{self, Rejection};
 use crate::subjects::Subjects;
 use crate::values::{ValueChange, ValueKey, ValueRow, WriteOutcome};
 
@@ -40,6 +41,8 @@ pub struct Memory {
     content: BTreeMap<(String, String), (Bytes, String)>,
     players: Players,
     serial: u64,
+    /// How many commits matches have asked for.
+    asked: u64,
 }
 
 /// The key of a call, and who has chosen it.
@@ -79,11 +82,18 @@ impl Memory {
         self.content.insert((collection, key), (json.into(), version));
     }
 
-    /// Applies a match's request `commit`, and returns the JSON of its result.
+    /// Applies a match's request `commit`, and returns the JSON of its result. If a node would write a line to the match's log, the
+    /// result has it as the field `warning`, which the mock takes out.
     pub fn commit(&mut self, module: &str, match_id: &str, json: &str) -> Result<String, Rejection> {
         let commit = self.new_commit(module);
-        let commit = commit.of_request(&match_id, json, FOR_EVER, &mut self.players.reader())?;
-        self.apply(&commit).answer()
+        let serial = next(&mut self.asked).to_string();
+        let commit = commit.of_request((&match_id, &serial), json, FOR_EVER, &mut self.players.reader())?;
+        let committed = self.apply(&commit);
+        let (warning, answer) = (committed.warning(), committed.answer()?);
+        let Some(warning) = warning else { return Ok(answer) };
+        let mut answer: Value = op::read(&answer)?;
+        answer["warning"] = warning.into();
+        Ok(answer.to_string())
     }
 
     /// Returns the key of a call, within the scope in which it counts. `caller` is as the function gets it.
@@ -148,7 +158,7 @@ impl Memory {
         commit.keys.splice(..0, key.map(|key| key.key.clone()));
         match self.apply(&commit) {
             Committed::Applied(_) => Ok(Some((receipt, true))),
-            Committed::Repeat(first) => {
+            Committed::Repeat(first) | Committed::Reused { first, .. } => {
                 self.keep(key, Ending::Answered(first.clone()));
                 Ok(Some((first, false)))
             }

@@ -7,10 +7,11 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::commit::{Commit, Committed, Op, Receipt, Seen};
+use crate::commit::{Commit, Committed, Op, OpsCheck, Receipt, Seen};
 use crate::counters::Counters;
 use crate::draft::Draft;
 use crate::notifications::NewNotification;
+use crate::op::Rejection;
 use crate::relations::op::rejection;
 use crate::relations::{Relate, Social};
 use crate::scores::Scores;
@@ -19,10 +20,14 @@ use crate::values::{Columns, Locked};
 /// The first answer under each key, by namespace and key.
 pub type Receipts = BTreeMap<(String, String), Receipt>;
 
+/// The digest of the first operations under each key of a match. A key that 0.4.0 has written has none.
+pub type Digests = BTreeMap<(String, String), i64>;
+
 /// Rows, as the commits so far have left them. Jobs refuse nothing, so the caller takes them from the commits that are applied.
 #[derive(Debug, Default)]
 pub struct Subjects {
     pub receipts: Receipts,
+    pub digests: Digests,
     pub values: Draft<Columns, Locked>,
     pub counters: Counters,
     pub scores: Scores,
@@ -38,12 +43,14 @@ impl Subjects {
     /// Applies a commit whole or not at all. `new_version` returns a version that no value has had.
     pub fn commit(&mut self, commit: &Commit, new_version: impl FnMut() -> String) -> Committed {
         if let Some(receipt) = self.receipt(commit) {
-            return Committed::Repeat(receipt.clone());
+            return self.repeat(commit, receipt.clone());
         }
         let committed = self.try_commit(commit, new_version);
         if let Committed::Applied(results) = &committed {
             let receipt = || (commit.receipt.clone()).unwrap_or_else(|| Receipt::Results(results.clone()));
             self.receipts.extend(commit.key_names().map(|name| (name, receipt())));
+            self.digests
+                .extend(commit.checked_key().map(|(name, check)| (name, check.digest)));
             self.values.keep();
             self.counters.keep();
             self.scores.draft.keep();
@@ -55,6 +62,22 @@ impl Subjects {
             self.social.undo();
         }
         committed
+    }
+
+    /// The outcome of a commit with a known key.
+    fn repeat(&self, commit: &Commit, first: Receipt) -> Committed {
+        let differs =
+            |(name, check): &(_, OpsCheck)| self.digests.get(name).is_some_and(|known| *known != check.digest);
+        let Some(((_, scoped), check)) = commit.checked_key().filter(differs) else {
+            return Committed::Repeat(first);
+        };
+        // The scope is `match/ID/`.
+        let key = scoped.splitn(3, '/').last().unwrap_or_default().to_owned();
+        if check.is_strict {
+            let message = format!("the key {key:?} was used before with other operations");
+            return Committed::Refused(Rejection::new(OpsCheck::REUSED, message));
+        }
+        Committed::Reused { key, first }
     }
 
     fn try_commit(&mut self, commit: &Commit, mut new_version: impl FnMut() -> String) -> Committed {

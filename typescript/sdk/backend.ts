@@ -2,7 +2,7 @@
 
 import { text } from "./arguments.ts";
 import { type Awaited, RECORDING_REQUEST } from "./awaited.ts";
-import { KeyedCommit } from "./commit.ts";
+import { CommitOfMatch } from "./commit.ts";
 import { CALLED, type Declarations } from "./declarations.ts";
 import { NAME } from "./facts.ts";
 import type { Host } from "./host.ts";
@@ -32,7 +32,7 @@ export class Backend {
   equip(ctx: Context): void {
     const requests = new Requests(this.host, this.awaited, this.declared);
     Object.assign(ctx, requests.services());
-    ctx.commit = (key) => new KeyedCommit(requests, this.host, key);
+    ctx.commit = (...given: unknown[]) => new CommitOfMatch(requests, this.host, given);
     const note = (request: object): void => this.host.ask(RECORDING_REQUEST, JSON.stringify(request));
     // The cut keeps a text that is too long anyway from failing the call.
     ctx.mark = (given) => note({ op: "mark", at: this.host.now(), text: text("a mark", given).slice(0, 1_000).toWellFormed() });

@@ -24,6 +24,7 @@ const RELATE = {
 };
 const JOB = { afterMs: natural };
 const WEBHOOK = { path: text };
+const COMMIT = { strict: flag };
 
 const { stringify } = JSON;
 
@@ -119,20 +120,23 @@ function placeOf(op: string, owner: unknown, collection: unknown, key: unknown):
 }
 
 /** The commit of a match. It is sent when the call settles, in its place among the awaited requests. */
-export class KeyedCommit extends Operations implements MatchCommit {
+export class CommitOfMatch extends Operations implements MatchCommit {
   readonly #name: string;
   readonly #outcome: Promise<Committed>;
   #isAwaited = false;
 
-  constructor(requests: Requests, host: Host, given: unknown) {
+  /** `given` are the arguments of `ctx.commit`. A key that is `undefined` is refused: its author counts on it. */
+  constructor(requests: Requests, host: Host, given: unknown[]) {
     super(requests);
-    const key = stringify(text("the key of a commit", given).toWellFormed());
+    const key = given.length > 0 && stringify(text("the key of a commit", given[0]).toWellFormed());
+    const { strict } = optionsOf("commit", given[1], COMMIT);
+    const head = `"op":"commit"${key ? `,"key":${key}` : ""}${strict ? ',"strict":true' : ""}`;
     const { awaited } = requests;
-    this.#name = `the commit ${key}`;
+    this.#name = key ? `the commit ${key}` : "the commit";
     const send = (request: number): void => {
       const fields = this.#close("its call ended");
       // Sent, a commit without operations would use up its key.
-      if (fields || this.#isAwaited) host.ask(request, `{"op":"commit","key":${key}${fields || ',"ops":[]'}}`);
+      if (fields || this.#isAwaited) host.ask(request, `{${head}${fields || ',"ops":[]'}}`);
       else awaited.answer(request, [["", '{"ok":{"results":[],"repeat":false}}', ""]]);
     };
     const read = (answer: Answer): Committed => {

@@ -1,11 +1,14 @@
 // The `Context` that match logic gets, on top of a host.
 
+import { flag, optionsOf, text } from "./arguments.ts";
 import { entriesOf } from "./awaited.ts";
-import { type Host, TO } from "./host.ts";
+import { type Host, LOSSY, TO } from "./host.ts";
 import { labelTexts } from "./label.ts";
 import type { Context, Mail, Random } from "./rookery.d.ts";
 import { type Channel, content, storageOf } from "./storage.ts";
 import { delayOf, FIRST_TIMEOUT, type Timeouts } from "./timeouts.ts";
+
+const TELL = { lossy: flag };
 
 export function contextOf(channel: Channel, timeouts: Timeouts, matchId: () => string): Context {
   const { host } = channel;
@@ -106,7 +109,10 @@ export function randomOf(host: Pick<Host, "unit" | "below" | "bits">): Random {
 
 function mailOf({ host, codec: { encode }, awaited }: Channel): Mail {
   return {
-    tell: (request, target, data) => host.tell(request, target, encode(data)),
+    tell(request, target, data, options) {
+      const isLossy = options !== undefined && optionsOf("tell", options, TELL).lossy;
+      host.tell(request, isLossy ? LOSSY + text("the target of tell", target) : target, encode(data));
+    },
     transfer: (request, seat, target, data) => host.transfer(request, seat, target, encode(data)),
     say: (channel, text) => host.say(channel, text),
     claim: ((first: number | string, name: string) => {

@@ -12,6 +12,10 @@ export const LEVELS = { debug: 0, info: 1, warn: 2, error: 3 } as const;
 export const TO = { everyone: 0, players: 1, spectators: 2, one: 3, except: 5 } as const;
 /** The cursor of a scan, as match.wit has it: what precedes it in a prefix, the key of the entry that brings it, and the most values. */
 export const SCAN = { after: "\0>", more: "\0", max: 1_000 } as const;
+/** What precedes the target of lossy mail, as match.wit has it. */
+export const LOSSY = "\0~";
+/** What precedes the reason in the error of a refused transfer, as match.wit has it. */
+export const REFUSED_FOR = "refused\0";
 
 /** The node (engine/imports.c), or its mock. */
 export interface Host {

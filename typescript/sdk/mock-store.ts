@@ -9,6 +9,13 @@ import type { HttpAnswer, HttpRequest } from "./rookery.d.ts";
 /** Stands for a service. An object as `body` is sent as JSON. For a failure, throw `new RequestError("timeout")`. */
 export type MockEndpoint = (request: HttpRequest) => Partial<Omit<HttpAnswer, "body">> & { body?: unknown };
 
+interface MockCommitted {
+  results: object[];
+  repeat: boolean;
+  /** A line for the match's log, which is no part of the answer. */
+  warning?: string;
+}
+
 let serial = 0;
 
 /** A number above all before. */
@@ -49,8 +56,8 @@ export class MockStore {
   }
 
   /** Applies a match's request `commit`. */
-  commit(module: string, match: string, request: Fields): { results: object[]; repeat: boolean } {
-    const committed = this.order<{ results: object[]; repeat: boolean }>({ commit: [match, JSON.stringify(request)] }, module);
+  commit(module: string, match: string, request: Fields): MockCommitted {
+    const committed = this.order<MockCommitted>({ commit: [match, JSON.stringify(request)] }, module);
     if (!committed.repeat) this.note(request.ops);
     return committed;
   }

@@ -6,7 +6,7 @@ import { Budgets } from "./budgets.ts";
 import { CODECS, type Codec } from "./codec.ts";
 import { usesBackend } from "./declarations.ts";
 import { enter } from "./globals.ts";
-import { engine, LEAVE_REASONS, type Pairs, type Payload, ROLES, SCAN } from "./host.ts";
+import { engine, LEAVE_REASONS, type Pairs, type Payload, REFUSED_FOR, ROLES, SCAN } from "./host.ts";
 import { manifestOf } from "./manifest.ts";
 import { MockBackend } from "./mock-backend.ts";
 import { passGate } from "./mock-gate.ts";
@@ -37,6 +37,8 @@ export interface MockOptions {
   backend?: MockBackend<Script>;
   /** The other modules of the match's namespace or world, which `accepts: "namespace"` lets in. */
   kin?: readonly string[];
+  /** Whether the match is a zone of a consistent world, where each seat gets `leave` with the reason `ended` before `match.ending`. */
+  consistent?: boolean;
 }
 
 export interface JoinOptions {
@@ -61,6 +63,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   readonly #misfits: string[] = [];
   readonly #answersNumbered: boolean;
   readonly #kin: readonly string[];
+  readonly #isConsistent: boolean;
   private readonly logic: MatchClass<M>;
   readonly #codec: Codec;
   readonly #node: Recorder;
@@ -74,9 +77,12 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   /** The players in the seats, and by their ids those whose grace period has run out. */
   readonly #players = new Map<Seat, { name: string; team: number | undefined }>();
   readonly #lapsed = new Map<string, Seat>();
+  /** Who has had each seat, spectators too. */
+  readonly #names = new Map<Seat, string>();
   #runner: Runner;
   #tickedMs = 0;
   #watchers = 0;
+  #isEnding = false;
   #isOver = false;
   #hasAwaited = false;
   #isHeld = false;
@@ -86,11 +92,21 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
 
   constructor(
     logic: C & MatchClass<M> & { schema?: { readonly seen?: V } },
-    { params, name, invited = [], seed = 1, backend, kin = [], unixMs = backend?.unixMs ?? Date.UTC(2030, 0) }: MockOptions = {},
+    {
+      params,
+      name,
+      invited = [],
+      seed = 1,
+      backend,
+      kin = [],
+      consistent = false,
+      unixMs = backend?.unixMs ?? Date.UTC(2030, 0),
+    }: MockOptions = {},
   ) {
     this.backend = backend ?? new MockBackend({}, { unixMs });
     this.#answersNumbered = backend !== undefined;
     this.#kin = kin;
+    this.#isConsistent = consistent;
     this.logic = logic;
     this.#awaited = new Set(invited.map(({ playerId }) => playerId));
     const { matches } = this.backend.store;
@@ -151,7 +167,8 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     const from = transferredFrom === undefined ? {} : { from: transferredFrom, "from-module": this.#accepted(transferredFromModule) };
     const previous = role === "player" && transferredFrom === undefined ? this.#lapsed.get(name) : undefined;
     if (previous) team ??= this.#players.get(previous)?.team;
-    if (!this.#node.isJoinable && role === "player" && !(previous && this.#runner.manifest.comeBack))
+    const isBack = transferredFrom === this.id;
+    if (!this.#node.isJoinable && role === "player" && !isBack && !(previous && this.#runner.manifest.comeBack))
       throw new Refusal("the match is closed");
     const given = transferredFrom !== undefined || this.#node.isFull(role) ? data : this.#passGate(name, role, data);
     const seat = this.#node.seat(role);
@@ -163,6 +180,12 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     if (refusal !== undefined) this.#node.seats.delete(seat);
     refuse(refusal);
     this.#awaited.delete(name);
+    for (const [old, { kept }] of this.#node.travellers) {
+      if (old === seat || this.#names.get(old) !== name) continue;
+      if (isBack) this.#node.heard.get(seat)?.push(...kept);
+      this.#node.travellers.delete(old);
+    }
+    this.#names.set(seat, name);
     if (role === "player") {
       this.#players.set(seat, { name, team });
       this.#lapsed.delete(name);
@@ -236,7 +259,24 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   /** Answers a request with entries, or with the word of an error. */
   answer(request: number, outcome: Entry[] | string): void {
     const rowOf = ({ key, data, version }: Entry): [string, Payload, string] => [key, this.#payload(data), version];
-    this.#call((runner) => runner.answer(request, typeof outcome === "string" ? outcome : outcome.map(rowOf)));
+    this.#call((runner) => {
+      this.#node.failed = typeof outcome === "string" ? request : undefined;
+      try {
+        runner.answer(request, typeof outcome === "string" ? outcome : outcome.map(rowOf));
+        engine.settle();
+      } finally {
+        this.#node.failed = undefined;
+      }
+    });
+  }
+
+  /** Refuses the transfer of the player who had this seat: `answer` is called, and they return through `join`. Returns their new seat. */
+  refuseTransfer(seat: Seat, reason?: string): Seat {
+    const [traveller, name] = [this.#node.travellers.get(seat), this.#names.get(seat)];
+    if (!traveller || name === undefined) throw new Error(`nobody is being transferred from seat ${seat}`);
+    const { request, role, data } = traveller;
+    this.answer(request, reason === undefined ? "refused" : REFUSED_FOR + reason);
+    return this.join(name, { data, role, team: this.#players.get(seat)?.team, transferredFrom: this.id });
   }
 
   /** Answers a scan as a node would if these were all values of the collection: with those that it asks for, and a cursor if more remain. */
@@ -264,6 +304,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
 
   /** Ends the match from outside, with the signal `match.ending`. A match that calls `finish` gets that signal by itself. */
   end(reason: EndReason = "operator"): void {
+    if (this.#isConsistent && !this.#isOver) this.#vacate();
     this.#call((runner) => {
       this.#isOver = true;
       const { requests } = this.#node;
@@ -300,6 +341,21 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   /** Saves the match and continues it in a new object, as after a restart of all nodes. Requests that are held stay under way. */
   restore(): void {
     this.#reload(this.logic, "restored");
+  }
+
+  /** Answers the open requests, and then has each seat leave. */
+  #vacate(): void {
+    const wasServing = this.#isServing;
+    [this.#isEnding, this.#isServing] = [true, false];
+    try {
+      this.#serve();
+      for (const seat of [...this.#node.seats.keys()]) {
+        for (const [other, reason] of this.#node.leaving.splice(0)) this.leave(other, reason);
+        this.leave(seat, "ended");
+      }
+    } finally {
+      [this.#isEnding, this.#isServing] = [false, wasServing];
+    }
   }
 
   #passGate(name: string, role: "player" | "spectator", data: unknown): unknown {
@@ -370,8 +426,10 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     if (this.#node.replica?.commit(this.#node.nowMs)) {
       for (const [seat, role] of this.#node.seats) if (role !== "bot" || this.#sights.has(seat)) this.#sightOf(seat).look();
     }
-    for (const [seat, reason] of this.#node.leaving.splice(0)) if (!this.#node.finished && !this.#isOver) this.leave(seat, reason);
-    if (this.#node.finished && !this.#isOver) this.end("finished");
+    // In a consistent zone that has finished, `#vacate` plays these.
+    const leaving = this.#isConsistent && this.#node.finished ? [] : this.#node.leaving.splice(0);
+    for (const [seat, reason] of leaving) if (!this.#node.finished && !this.#isOver) this.leave(seat, reason);
+    if (this.#node.finished && !this.#isOver && !this.#isEnding) this.end("finished");
     this.#serve();
     return result;
   }

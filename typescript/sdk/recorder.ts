@@ -2,7 +2,7 @@
 
 import { RECORDING_REQUEST } from "./awaited.ts";
 import type { Codec } from "./codec.ts";
-import { engine, type Host, type Payload, SCAN, TO } from "./host.ts";
+import { engine, type Host, LOSSY, type Payload, SCAN, TO } from "./host.ts";
 import { MockRecording } from "./mock-recording.ts";
 import { MockLedger } from "./mock-trouble.ts";
 import type { Replica } from "./replica.ts";
@@ -27,6 +27,15 @@ export interface Asked {
   fields: Fields;
 }
 
+/** A player whom the match has transferred. */
+export interface Traveller {
+  request: number;
+  role: "player" | "spectator";
+  data: unknown;
+  /** What `answer` has sent to the old seat. */
+  kept: unknown[];
+}
+
 export class Recorder implements Host {
   readonly seats = new Map<Seat, Player["role"]>();
   readonly heard = new Map<Seat, unknown[]>();
@@ -35,6 +44,10 @@ export class Recorder implements Host {
   readonly timers = new Map<number, number>();
   readonly leaving: [Seat, LeaveReason][] = [];
   readonly requests: Request[] = [];
+  /** By their old seats. */
+  readonly travellers = new Map<Seat, Traveller>();
+  /** The request whose failure `answer` is being told. */
+  failed: number | undefined;
   readonly asked: Asked[] = [];
   /** By the numbers of their requests. */
   readonly scans = new Map<number, { prefix: string; cursor: string | undefined; limit: number }>();
@@ -96,6 +109,8 @@ export class Recorder implements Host {
   }
 
   private deliver(to: number, one: Seat, data: Payload): void {
+    const traveller = to === TO.one && !this.seats.has(one) && this.travellers.get(one);
+    if (traveller && traveller.request === this.failed) traveller.kept.push(this.received(data));
     for (const [seat, role] of this.seats) {
       const hears = [TO.everyone, role === "spectator" ? TO.spectators : TO.players, seat === one ? TO.one : TO.except];
       if (hears.some((audience) => audience === to)) this.heard.get(seat)?.push(this.received(data));
@@ -172,11 +187,14 @@ export class Recorder implements Host {
   }
 
   tell(request: number, target: string, data: Payload): void {
-    this.requests.push({ kind: "tell", request, target, data: this.received(data) });
+    const to = target.startsWith(LOSSY) ? { target: target.slice(LOSSY.length), lossy: true } : { target };
+    this.requests.push({ kind: "tell", request, ...to, data: this.received(data) });
   }
 
   transfer(request: number, seat: Seat, target: string, data: Payload): void {
     this.requests.push({ kind: "transfer", request, seat, target, data: this.received(data) });
+    const role = this.seats.get(seat);
+    if (role && role !== "bot") this.travellers.set(seat, { request, role, data: this.received(data), kept: [] });
     this.leaving.push([seat, "transferred"]);
   }
 

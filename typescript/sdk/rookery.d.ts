@@ -116,7 +116,10 @@ export interface Match<T extends MatchTypes = MatchTypes> {
   start?(ctx: Context<T>, setup: Setup): void;
   /** Called when a player gets a seat. `data` comes from the client, the gate `join` or the transferring match. Throw a `Refusal` to reject the player. */
   join?(ctx: Context<T>, player: Player, data: unknown): void;
-  /** Called when a seat is freed. A disconnected player leaves only after `graceMs`. It is not called at the end of the match. */
+  /**
+   * Called when a seat is freed. A disconnected player leaves only after `graceMs`. At the end of the match it is called only in a consistent
+   * world, with the reason `ended`. There a `leave` that throws is undone and called again later.
+   */
   leave?(ctx: Context<T>, seat: Seat, reason: LeaveReason): void;
   /**
    * Called with a client's input. With `static inputs = t.tagged({ … })` only one that fits gets here; otherwise it may be any JSON. `n` is
@@ -181,7 +184,7 @@ export class Refusal extends Error {}
 /** An awaited request was refused or has failed. */
 export class RequestError extends Error {
   constructor(code: string, message?: string, index?: number);
-  /** Such as `conflict`, `floor`, `ceiling`, `not_found`, `timeout`, `busy` or `invalid`. */
+  /** Such as `conflict`, `floor`, `ceiling`, `not_found`, `key_reused`, `timeout`, `busy` or `invalid`. */
   readonly code: string;
   /** The operation of a commit that was refused, from 0. */
   readonly index: number | undefined;
@@ -257,6 +260,8 @@ export interface Outcome {
   cursor?: string;
   /** Why the request failed: conflict, not_found, too_large, no_target, refused, taken, busy or unavailable. Newer nodes may add more. */
   error?: string;
+  /** Why a transfer was `refused`, such as the message of the target's `Refusal`. */
+  reason?: string;
 }
 
 /** Why a match ends. The messages and writes of the call for `match.ending` count, but it gets no answers. */
@@ -328,10 +333,15 @@ export interface Context<T extends MatchTypes = MatchTypes> extends Services {
   /** Reads a value of the shared content that operators write. */
   content<V = unknown>(collection: string, key: string): Promise<Stored<V> | null>;
   /**
-   * Begins a commit, which is sent when this call ends. Its key counts once within the match, also if the match is restored from a save. A
-   * commit in the call that finishes the match shares the transaction that ends it.
+   * Begins a commit, which is sent when this call ends and applied once. A match that is restored from a save and plays a part again makes
+   * a new commit there. A commit in the call that finishes the match shares the transaction that ends it.
    */
-  commit(key: string): MatchCommit;
+  commit(): MatchCommit;
+  /**
+   * Begins a commit whose key counts once within the match, also if the match is restored from a save. A known key changes nothing and gets
+   * the first results. With `strict`, a known key with other operations is refused with `key_reused`.
+   */
+  commit(key: string, options?: { strict?: boolean }): MatchCommit;
   /**
    * Asks the queue for so many more players, in place of an earlier request. The signal `invitee.added` announces each, and one who
    * stays away is replaced. They get in also while the match is not joinable.
@@ -381,9 +391,15 @@ export interface Random {
 
 /** Sends messages and players to other matches, on any node. A target is a match's id or a registered name. */
 export interface Mail {
-  /** Sends mail, which the target gets in `receive`, once and in order. Only a failure is answered, such as `refused`. */
-  tell(request: number, target: string, data: unknown): void;
-  /** Moves a player to the target. If that fails, the player returns through `join` with the same `data`, and cannot be refused. */
+  /**
+   * Sends mail, which the target gets in `receive`, once and in order. Only a failure is answered, such as `refused`. `lossy` mail is sent
+   * at once and never resent or answered: it may be lost, or overtake other mail.
+   */
+  tell(request: number, target: string, data: unknown, options?: { lossy?: boolean }): void;
+  /**
+   * Moves a player to the target. If that fails, `answer` is called, and the player returns through `join` with the same `data` and cannot
+   * be refused. What `answer` sends to the old seat reaches them on the new one.
+   */
   transfer(request: number, seat: Seat, target: string, data: unknown): void;
   /** Sends a chat message as the match, to a `room:`, a `world:` or the match's own channel. */
   say(channel: string, text: string): void;

@@ -11,12 +11,12 @@ import { addDefaults } from "./defaults.ts";
 import { AWAITS, BACKEND_USE } from "./facts.ts";
 import { type Constructed, construct, FIELDS, GameObject, withPlace } from "./fields.ts";
 import { enter } from "./globals.ts";
-import { engine, type Host, LEAVE_REASONS, LEVELS, type Pairs, type Payload, ROLES } from "./host.ts";
+import { engine, type Host, LEAVE_REASONS, LEVELS, type Pairs, type Payload, REFUSED_FOR, ROLES } from "./host.ts";
 import { Inputs, MISFIT } from "./inputs.ts";
 import { manifestOf, manifestRow } from "./manifest.ts";
 import { failure } from "./origins.ts";
 import { Refusal } from "./refusal.ts";
-import type { Context, Manifest, Match, MatchClass, Player, Setup } from "./rookery.d.ts";
+import type { Context, Manifest, Match, MatchClass, Outcome, Player, Setup } from "./rookery.d.ts";
 import { Rounding } from "./rounding.ts";
 import type { Type } from "./schema.ts";
 import { START_STALL_MS, START_TIMER, Starting } from "./starting.ts";
@@ -81,7 +81,7 @@ export class Runner {
     const schema = this.synced && { state: JSON.stringify({ tables: this.synced.tables.tables }) };
     const backend = this.backend && { backend: this.backend.describe(this.logic) };
     const inputs = this.inputs?.records[0] && { "packed-inputs": this.inputs.schema };
-    const own = { scan: "cursor", sender: "module", "start-timer": String(START_TIMER) };
+    const own = { scan: "cursor", refusals: "reason", sender: "module", "start-timer": String(START_TIMER) };
     return manifestRow({ ...this.manifest, extra: { ...this.manifest.extra, ...own, ...schema, ...inputs, ...backend } });
   }
 
@@ -184,12 +184,14 @@ export class Runner {
         return;
       }
     }
-    if (typeof rows === "string" && !this.game.answer) this.lacks("answer", "request_failed", `the error "${rows}" of request ${request}`);
-    const cursor = typeof rows === "string" ? undefined : takeCursor(rows);
-    const outcome =
-      typeof rows === "string"
-        ? { entries: [], error: rows }
-        : { entries: rows.map(([key, data, version]) => ({ key, data: this.decodeForeign(data), version })) };
+    if (typeof rows === "string") {
+      const outcome = failureOf(rows);
+      if (this.game.answer) this.game.answer(this.ctx, request, outcome);
+      else this.lacks("answer", "request_failed", `the error "${rows.replace("\0", ": ")}" of request ${request}`);
+      return;
+    }
+    const cursor = takeCursor(rows);
+    const outcome = { entries: rows.map(([key, data, version]) => ({ key, data: this.decodeForeign(data), version })) };
     this.game.answer?.(this.ctx, request, cursor === undefined ? outcome : { ...outcome, cursor });
   }
 
@@ -336,4 +338,9 @@ export class Runner {
   private decodeForeign(data: Payload, decode = this.codec.decode): unknown {
     return decodeForeign(decode, data);
   }
+}
+
+function failureOf(error: string): Outcome {
+  if (!error.startsWith(REFUSED_FOR)) return { entries: [], error };
+  return { entries: [], error: "refused", reason: error.slice(REFUSED_FOR.length) };
 }

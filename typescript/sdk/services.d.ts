@@ -41,6 +41,11 @@ export interface Gates {
    */
   join?(ctx: FunctionContext, data: Joining): unknown;
   /**
+   * Asked before a client enters a world whose entry zone has this module. May return `{ zone, data }`: the zone that the player enters, and
+   * what its `join` gets. Both are optional.
+   */
+  enter?(ctx: FunctionContext, data: Entering): unknown;
+  /**
    * Asked before a client watches a match of this module without a seat. Without this gate nobody may. `true` allows the audience's view
    * and the viewer's own seats. `{ seats: [1, 3] }` and `{ seats: "all" }` allow others too.
    */
@@ -72,6 +77,16 @@ export interface Joining {
   label: Record<string, string>;
   role: "player" | "spectator";
   /** The client's data: any JSON, or none. With the codec binary it is text in base64, and so is the `data` that the gate returns. */
+  data?: unknown;
+}
+
+/** The input of the gate `enter`. The player is `ctx.player`. */
+export interface Entering {
+  /** The world's name. */
+  world: string;
+  /** The zone that the client has asked for, if any. */
+  zone?: string;
+  /** The client's data: any JSON, or none. */
   data?: unknown;
 }
 

@@ -63,7 +63,8 @@ pub use answers::{
 pub use call::{Account, Call, Caller, Error, Values};
 pub use commit::{AddOptions, Commit, GroupOptions, JobOptions, SubmitOptions, Tie, WebhookOptions, WriteOptions};
 pub use declared::{
-    Backend, ChatLine, Handler, Joining, Leaderboard, Missed, NewName, Period, Schedule, SignIn, Ticket,
+    Backend, ChatLine, Entering, Entrance, Handler, Joining, Leaderboard, Missed, NewName, Period, Schedule, SignIn,
+    Ticket,
 };
 pub use executor::{Awaited, Pending};
 pub use json::Owner;

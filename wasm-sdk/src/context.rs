@@ -80,6 +80,7 @@ pub struct Context {
     pub(crate) host: Host,
     pub(crate) input_number: u32,
     pub(crate) scan_cursor: Option<String>,
+    pub(crate) refusal_reason: Option<String>,
     pub(crate) sender_module: Option<String>,
     /// Whether this call syncs even a ticking match.
     pub(crate) is_sync_due: bool,
@@ -88,6 +89,22 @@ pub struct Context {
 /// The cursor of a scan, as `match.wit` has it: what precedes it in a prefix, and the key of the entry that brings it.
 pub(crate) const SCAN_AFTER: &str = "\0>";
 pub(crate) const SCAN_MORE: &str = "\0";
+
+/// What precedes the target of lossy mail, as `match.wit` has it.
+pub(crate) const LOSSY: &str = "\0~";
+
+/// What precedes the reason in the error of a refused transfer, as `match.wit` has it.
+pub(crate) const REFUSED_FOR: &str = "refused\0";
+
+/// Takes the reason out of the answer to a refused transfer, and leaves [`Failure::Refused`].
+pub(crate) fn take_reason(outcome: &mut Result<Vec<Entry>, Failure>) -> Option<String> {
+    let Err(Failure::Other(error)) = outcome else {
+        return None;
+    };
+    let reason = error.strip_prefix(REFUSED_FOR)?.to_owned();
+    *outcome = Err(Failure::Refused);
+    Some(reason)
+}
 
 /// Takes the cursor out of the answer to a scan.
 pub(crate) fn take_cursor(outcome: &mut Result<Vec<Entry>, Failure>) -> Option<String> {
@@ -232,6 +249,12 @@ impl Context {
     /// values out. Returns `None` when the scan is complete, and in all other calls.
     pub fn scan_cursor(&self) -> Option<String> {
         self.scan_cursor.clone()
+    }
+
+    /// Returns why a transfer was refused, in the [`answer`](crate::Match::answer) with [`Failure::Refused`]. Returns `None` if the node
+    /// has given no reason, and in all other calls.
+    pub fn refusal_reason(&self) -> Option<String> {
+        self.refusal_reason.clone()
     }
 
     /// Returns the module of the match whose mail [`receive`](crate::Match::receive) has got. Returns `None` in all other calls, and for a
@@ -444,9 +467,31 @@ impl Mail<'_> {
         self.tell(request, target, &to_msgpack(value));
     }
 
+    /// Sends mail at once, without waiting for the database. It is never resent or answered, and may be lost or overtake other mail.
+    pub fn tell_lossy(&mut self, request: u32, target: &str, data: &[u8]) {
+        self.host.tell(request, &[LOSSY, target].concat(), data);
+    }
+
+    /// Sends mail as JSON, as [`tell_lossy`](Mail::tell_lossy).
+    ///
+    /// # Panics
+    /// As [`Context::send_json`].
+    pub fn tell_lossy_json<T: Serialize + ?Sized>(&mut self, request: u32, target: &str, value: &T) {
+        self.tell_lossy(request, target, &to_json(value));
+    }
+
+    /// Sends mail as MessagePack, as [`tell_lossy`](Mail::tell_lossy).
+    ///
+    /// # Panics
+    /// As [`Context::send_msgpack`].
+    pub fn tell_lossy_msgpack<T: Serialize + ?Sized>(&mut self, request: u32, target: &str, value: &T) {
+        self.tell_lossy(request, target, &to_msgpack(value));
+    }
+
     /// Moves a player to another match. [`leave`](crate::Match::leave) follows this call. If the target does not accept
     /// the player, the request is answered with the failure, and the player returns through
-    /// [`join`](crate::Match::join) with `ctx`. That join cannot be refused.
+    /// [`join`](crate::Match::join) with `ctx`. That join cannot be refused. What `answer` sends to the old seat
+    /// reaches the player on the new one.
     pub fn transfer(&mut self, request: u32, seat: Seat, target: &str, ctx: &[u8]) {
         self.host.transfer(request, seat, target, ctx);
     }

@@ -9,7 +9,7 @@ mod tables;
 use std::cell::{Cell, OnceCell, RefCell};
 
 use crate::backend::audience::{RECORDING_REQUEST, watchers_in};
-use crate::context::{Context, Imports, Level, Place, take_cursor};
+use crate::context::{Context, Imports, Level, Place, take_cursor, take_reason};
 use crate::inputs::Misfits;
 use crate::manifest::{Codec, Durability, Manifest};
 use crate::matches::Match;
@@ -104,6 +104,7 @@ fn context() -> Context {
         host: Node,
         input_number: 0,
         scan_cursor: None,
+        refusal_reason: None,
         sender_module: None,
         is_sync_due: false,
     }
@@ -148,6 +149,7 @@ impl<S: Slot> bindings::Guest for S {
         manifest(
             S::declare(S::manifest())
                 .extra("scan", "cursor")
+                .extra("refusals", "reason")
                 .extra("sender", "module"),
         )
     }
@@ -234,6 +236,7 @@ impl<S: Slot> bindings::Guest for S {
         }
         let context = Context {
             scan_cursor: take_cursor(&mut outcome),
+            refusal_reason: take_reason(&mut outcome),
             ..context()
         };
         play::<S, _>(context, |game, context| game.answer(context, request, outcome));

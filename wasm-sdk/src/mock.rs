@@ -53,6 +53,7 @@ mod outputs;
 mod pace;
 mod recorder;
 mod tables;
+mod travellers;
 mod watching;
 
 use std::fmt;
@@ -64,7 +65,7 @@ use serde_json::Value;
 
 use crate::backend::audience::watchers_in;
 use crate::backend::{Committed, decode};
-use crate::context::{Context, Level, take_cursor};
+use crate::context::{Context, Level, take_cursor, take_reason};
 use crate::matches::Match;
 use crate::payload::Payload;
 use crate::synced::syncer::NOT_SYNCED;
@@ -115,6 +116,8 @@ pub struct Host<M: Match> {
     link: Link,
     /// The players whom the matchmaker invited after the start.
     added: Vec<Invitee>,
+    /// Whether the seats of a consistent zone are leaving before its end.
+    is_ending: bool,
 }
 
 /// Everything that a match begins from.
@@ -127,6 +130,7 @@ struct Beginning {
     cluster: Option<Cluster>,
     /// The other modules of its namespace or world.
     kin: Vec<String>,
+    is_consistent: bool,
 }
 
 /// A match that sends mail or a player.
@@ -214,6 +218,13 @@ impl<M: Match> Builder<M> {
         self
     }
 
+    /// Makes the match a zone of a consistent world: at its end each seat gets `leave` with [`LeaveReason::Ended`], before the signal
+    /// `match.ending`.
+    pub fn consistent(mut self) -> Self {
+        self.beginning.is_consistent = true;
+        self
+    }
+
     /// Adds a player whom the matchmaker invited.
     pub fn invite(mut self, player_id: &str, team: u32) -> Self {
         let player_id = player_id.to_owned();
@@ -262,6 +273,7 @@ impl<M: Match> Host<M> {
                 setup,
                 cluster: None,
                 kin: Vec::new(),
+                is_consistent: false,
             },
             rules: PhantomData,
         }
@@ -286,6 +298,7 @@ impl<M: Match> Host<M> {
             host: recorder,
             input_number: 0,
             scan_cursor: None,
+            refusal_reason: None,
             sender_module: None,
             is_sync_due: true,
         };
@@ -300,6 +313,7 @@ impl<M: Match> Host<M> {
             pace: Pace::new(&M::manifest()),
             link,
             added: Vec::new(),
+            is_ending: false,
         };
         host.settle();
         Ok(host)
@@ -379,13 +393,14 @@ impl<M: Match> Host<M> {
         if let Some((seat, _)) = recorder.seats.iter().find(|(_, occupant)| occupant.player_id == name) {
             return Ok(*seat);
         }
-        if recorder.is_starting() && from.as_ref().is_none_or(|from| from.id != recorder.match_id) {
+        let is_back = from.as_ref().is_some_and(|from| from.id == recorder.match_id);
+        if recorder.is_starting() && !is_back {
             return Err(JoinError::Refused(STILL_STARTING.to_owned()));
         }
         if recorder.is_full(role) {
             return Err(JoinError::Full);
         }
-        let is_open = recorder.joinable || from.is_none() && recorder.belongs(name);
+        let is_open = recorder.joinable || is_back || from.is_none() && recorder.belongs(name);
         if role == Role::Player && !is_open {
             return Err(JoinError::Closed);
         }
@@ -425,6 +440,10 @@ impl<M: Match> Host<M> {
         }
         if role == Role::Player {
             self.ctx.host.lapsed.remove(name);
+        }
+        let kept = self.ctx.host.travellers.arrive(name, seat);
+        if is_back {
+            self.ctx.host.outputs.extend(kept);
         }
         self.settle();
         Ok(seat)
@@ -596,8 +615,12 @@ impl<M: Match> Host<M> {
     fn call_answer(&mut self, request: u32, mut outcome: Result<Vec<Entry>, Failure>) {
         self.ctx.host.begin(0);
         self.ctx.scan_cursor = take_cursor(&mut outcome);
+        self.ctx.refusal_reason = take_reason(&mut outcome);
+        self.ctx.host.travellers.failed = outcome.is_err().then_some(request);
         self.game.answer(&mut self.ctx, request, outcome);
         self.ctx.scan_cursor = None;
+        self.ctx.refusal_reason = None;
+        self.ctx.host.travellers.failed = None;
     }
 
     /// Answers a scan as a node would if these were all values of the collection: with those that it asks for, and a
@@ -621,8 +644,22 @@ impl<M: Match> Host<M> {
         self.call_last(reason);
     }
 
+    /// Answers the open requests, and then has each seat leave.
+    fn vacate(&mut self) {
+        self.is_ending = true;
+        self.settle();
+        for (seat, _) in self.seats() {
+            let reason = LeaveReason::Ended;
+            self.follow(0, FollowUp::Leave { seat, reason });
+            self.settle();
+        }
+    }
+
     /// No call follows this one, so it transfers nobody.
     fn call_last(&mut self, reason: &str) {
+        if self.beginning.is_consistent {
+            self.vacate();
+        }
         self.ctx.host.is_over = true;
         self.ctx.host.begin(0);
         let before = self.ctx.host.requests.len();
@@ -951,6 +988,12 @@ impl<M: Match> Host<M> {
         std::mem::take(&mut self.ctx.host.requests)
     }
 
+    /// Returns all mail that the match has sent by [`tell_lossy`](crate::context::Mail::tell_lossy). It is among the
+    /// [requests](Host::take_requests) too.
+    pub fn lossy_mail(&self) -> &[Request] {
+        &self.ctx.host.lossy_mail
+    }
+
     /// Returns the lines that the match logged.
     pub fn log(&self) -> &[(Level, String)] {
         &self.ctx.host.log
@@ -980,7 +1023,12 @@ impl<M: Match> Host<M> {
         let cluster = cluster
             .as_ref()
             .expect("only a match on a cluster has unserved requests");
-        self.link.serve(cluster, &setup.match_id, &self.ctx.host, request)
+        let is_commit = request.is_commit();
+        let (number, mut outcome) = self.link.serve(cluster, &setup.match_id, &self.ctx.host, request);
+        if is_commit && let Some(warning) = link::take_warning(&mut outcome) {
+            self.ctx.host.log.push((Level::Warn, warning));
+        }
+        (number, outcome)
     }
 
     /// Plays the leavings, the refusals and the end that follow the last call at once.
@@ -990,7 +1038,7 @@ impl<M: Match> Host<M> {
             self.follow(depth, follow_up);
             self.end_call();
         }
-        if self.ctx.host.outcome.is_some() && !self.ctx.host.is_over {
+        if self.ctx.host.outcome.is_some() && !self.ctx.host.is_over && !self.is_ending {
             self.call_last("finished");
         }
     }

@@ -71,7 +71,7 @@ pub enum LeaveReason {
     Kicked,
     /// The player went to another match.
     Transferred,
-    /// No node sends it: [`Notice::Ending`] reports the end of the match.
+    /// The zone of a consistent world ends. Other matches get only [`Notice::Ending`].
     Ended,
 }
 
@@ -227,7 +227,7 @@ pub enum Failure {
     TooLarge,
     /// The mail's or transfer's target does not exist or has ended.
     NoTarget,
-    /// The target refused the player.
+    /// The target refused the player. [`Context::refusal_reason`](crate::Context::refusal_reason) says why.
     Refused,
     /// The name belongs to another match.
     Taken,

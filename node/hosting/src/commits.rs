@@ -3,19 +3,27 @@
 use rookery_base::metrics::{CommitOutcome, Metrics};
 use rookery_config::Config;
 use rookery_protocol::MatchId;
+use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::machine::LogLevel;
 use rookery_store::{Commit, Committed, Rejection, SocialLimits};
 
 use crate::logs::Logs;
 
-/// Reads a match's request `commit`, which it has made at this Unix time.
+/// Reads a match's request `commit`, which it has made at this Unix time. The effect's id stands for the key if the request has none.
 ///
 /// # Errors
 /// `invalid`.
-pub fn read(config: &Config, (match_id, module): (MatchId, &str), json: &str, at_ms: u64) -> Result<Commit, Rejection> {
+pub fn read(
+    config: &Config,
+    (match_id, module): (MatchId, &str),
+    effect: EffectId,
+    json: &str,
+    at_ms: u64,
+) -> Result<Commit, Rejection> {
     let mut commit = Commit::new(config.namespace(module), module, format!("match:{match_id}"), at_ms);
     commit.social = social_limits(config);
-    commit.of_match(match_id, json, config.backend.keys_for.as_millis() as u64)
+    let serial = format!("{}.{}.{}", effect.incarnation, effect.event, effect.index);
+    commit.of_match((match_id, &serial), json, config.backend.keys_for.as_millis() as u64)
 }
 
 /// The configured limits of relations and notifications, as the store takes them.
@@ -34,14 +42,19 @@ pub fn count(metrics: &Metrics, committed: &Committed) {
     metrics.committed(match committed {
         Committed::Applied(_) => CommitOutcome::Applied,
         Committed::Repeat(_) => CommitOutcome::Repeat,
+        Committed::Reused { .. } => CommitOutcome::Reused,
         Committed::Stale(_) => CommitOutcome::Stale,
         Committed::Refused(_) => CommitOutcome::Refused,
     });
 }
 
-/// Counts the outcome of a match's commit, and logs a refusal: the match may not wait for the answer, or be over.
+/// Counts the outcome of a match's commit, and logs a refusal or a reused key: the match may not wait for the answer, or be over.
 pub fn note(metrics: &Metrics, logs: &Logs, match_id: MatchId, committed: &Committed) {
     count(metrics, committed);
+    if let Some(why) = committed.warning() {
+        tracing::warn!(target = %match_id, why, "a match has used the key of a commit for other operations");
+        logs.line(match_id, LogLevel::Warn, why);
+    }
     if let Committed::Refused(rejection) = committed {
         let why = rejection.to_string();
         tracing::warn!(target = %match_id, why, "a commit of a match was refused");

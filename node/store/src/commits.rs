@@ -156,7 +156,7 @@ pub(super) async fn write(
         let own: Vec<Committed> = committed.by_ref().take(counted(write)).collect();
         let refused = own.iter().find_map(|committed| match committed {
             Committed::Refused(why) => Some(&why.error),
-            Committed::Applied(_) | Committed::Repeat(_) | Committed::Stale(_) => None,
+            Committed::Applied(_) | Committed::Repeat(_) | Committed::Reused { .. } | Committed::Stale(_) => None,
         });
         if let Some(end) = write.end.as_ref().filter(|end| live.contains(&end.id))
             && let Some(error) = refused.or(write.unread.as_ref())
@@ -202,8 +202,7 @@ async fn lock_for(
     let commits = Vec::from_iter(commits.iter().map(|commit| commit.with_group_ids(rand::random)));
     let commits: Vec<&Commit> = commits.iter().map(AsRef::as_ref).collect();
     let (mut subjects, mut jobs) = (Subjects::default(), Jobs::default());
-    let (keys, stored_scores);
-    (keys, subjects.receipts) = Keys::lock(transaction, &commits).await?;
+    let keys = Keys::lock(transaction, &commits, &mut subjects).await?;
     let mut new = commits.clone();
     new.retain(|commit| subjects.receipt(commit).is_none());
     let owners = new.iter().flat_map(|commit| commit.owners()).collect();
@@ -226,6 +225,7 @@ async fn lock_for(
     }
     subjects.values = values::lock(transaction, value_keys).await?.into();
     subjects.counters = counters::lock(transaction, &new).await?;
+    let stored_scores;
     (subjects.scores, stored_scores) = scores::lock(transaction, &new).await?;
     let mut relations = SocialDraft::lock(transaction, &changes, &notified).await?;
     subjects.social = std::mem::take(&mut relations.social);
@@ -248,7 +248,7 @@ async fn lock_for(
         outcomes.push(committed);
     }
 
-    keys.write(transaction, &subjects.receipts).await?;
+    keys.write(transaction, &subjects).await?;
     values::write(transaction, subjects.values.rows(), &erased).await?;
     counters::write(transaction, subjects.counters, &erased).await?;
     scores::write(transaction, (subjects.scores, stored_scores), &erased, news).await?;

@@ -15,6 +15,7 @@ suite! {
     two_nodes_that_trade_in_opposite_orders_do_not_collide_and_count_a_key_once,
     the_last_commits_of_a_match_share_the_transaction_of_its_end,
     a_commit_of_a_match_is_fenced_and_a_repeat_gets_the_first_answer,
+    a_known_key_with_other_operations_is_reported_or_refused,
     keys_and_lines_go_when_their_time_is_over,
     the_receipts_of_a_player_are_bounded_and_no_key_counts_twice,
     nobody_changes_the_rows_that_are_locked_for_a_run,
@@ -145,7 +146,7 @@ async fn commits_in_one_transaction_come_out_as_one_after_the_other(place: &Plac
         let (_, outcomes) = store.finish_match_with(end_of(id, 1), commits).await.unwrap();
         let word = |outcome: &Committed| match outcome {
             Committed::Applied(_) => "applied".into(),
-            Committed::Repeat(_) => "repeat".into(),
+            Committed::Repeat(_) | Committed::Reused { .. } => "repeat".into(),
             Committed::Stale(_) => "stale".into(),
             Committed::Refused(why) => format!("{} {}", why.error, why.index.unwrap()),
         };
@@ -258,6 +259,66 @@ async fn a_commit_of_a_match_is_fenced_and_a_repeat_gets_the_first_answer(place:
     let repeat = Committed::Repeat(Receipt::Results(results));
     assert_eq!(apply(1, 1, 2, "pay", 10).await, Ok(Changed::Commit(repeat)));
     assert_eq!(amounts(&store, "a").await, [10]);
+}
+
+async fn a_known_key_with_other_operations_is_reported_or_refused(place: &Place) {
+    let store = place.open().await;
+    let match_id = store.create_match(new_match()).await.unwrap().id;
+    let asked = |event: u64, key: Option<&str>, strict: bool, amount: i64| {
+        let request = json!({"op": "commit", "key": key, "strict": strict, "ops": [add("a", amount)]});
+        let commit = Commit::new("game", "duel", String::new(), 0);
+        let commit = commit.of_match((match_id, &event.to_string()), &request.to_string(), DAY_MS);
+        let id = EffectId {
+            match_id,
+            incarnation: 0,
+            event,
+            index: 0,
+        };
+        let change = Change::Commit(Box::new(commit.unwrap()));
+        EffectWrite { id, epoch: 1, change }
+    };
+    let apply = async |effect| match store.apply_effects(&[effect]).await.unwrap().remove(0) {
+        Ok(Changed::Commit(committed)) => committed,
+        other => panic!("{other:?}"),
+    };
+    // The key's row is inserted for a commit that is refused, and gets the digest of the one that is applied.
+    let both = [asked(1, Some("buy"), false, -5), asked(2, Some("buy"), false, 10)];
+    store.apply_effects(&both).await.unwrap();
+    let first = Receipt::Results(vec![json!({"value": 10})]);
+    let repeat = Committed::Repeat(first.clone());
+    assert_eq!(apply(asked(3, Some("buy"), true, 10)).await, repeat);
+    let key = "buy".to_owned();
+    assert_eq!(
+        apply(asked(4, Some("buy"), false, 7)).await,
+        Committed::Reused { key, first }
+    );
+    assert_eq!(
+        apply(asked(4, Some("buy"), false, 7)).await,
+        repeat,
+        "the stored answer is one that 0.4.0 reads"
+    );
+    let refused = apply(asked(5, Some("buy"), true, 7)).await;
+    assert!(matches!(refused, Committed::Refused(why) if why.error == "key_reused"));
+
+    // Commits without a key count each, and take no key from an author.
+    for (event, key) in [(6, None), (7, None), (8, Some("7"))] {
+        assert!(matches!(
+            apply(asked(event, key, false, 1)).await,
+            Committed::Applied(_)
+        ));
+    }
+
+    let forget = Sql::both("update commit_keys set ops_digest = null");
+    store
+        .write(async |transaction| transaction.script(&forget).await)
+        .await
+        .unwrap();
+    assert_eq!(
+        apply(asked(9, Some("buy"), true, 7)).await,
+        repeat,
+        "0.4.0 writes no digest"
+    );
+    assert_eq!(amounts(&store, "a").await, [10, 1, 1, 1]);
 }
 
 async fn keys_and_lines_go_when_their_time_is_over(place: &Place) {

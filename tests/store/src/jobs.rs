@@ -118,7 +118,7 @@ async fn only_an_accepted_commit_enqueues_its_jobs_and_only_once(place: &Place) 
     let store = place.open().await;
     let read = |ops: &str| {
         let request = format!(r#"{{"op":"commit","key":"k","ops":[{ops}]}}"#);
-        Commit::new("game", "shop", "operator".into(), 1).of_match(MatchId::from_u128(1), &request, HOUR_MS)
+        Commit::new("game", "shop", "operator".into(), 1).of_match((MatchId::from_u128(1), "1"), &request, HOUR_MS)
     };
     let ops = r#"{"op":"job","function":"tidy","after_ms":60000}, {"op":"signal","match":"lobby","data":[1]},
         {"op":"webhook","endpoint":"studio","type":"item.bought","path":"/items","data":{"text":"\u0000 é"}}"#;
@@ -279,7 +279,7 @@ async fn a_webhook_that_is_made_again_has_the_same_id_exactly_if_it_says_the_sam
     let play = async |at_ms, winner: &'static str| {
         let ops = serde_json::json!([{"op": "webhook", "endpoint": "studio", "type": "prize", "data": winner}]);
         let request = format!(r#"{{"op":"commit","key":"reward","ops":{ops}}}"#);
-        let commit = Commit::new("game", "shop", String::new(), at_ms).of_match(id, &request, HOUR_MS);
+        let commit = Commit::new("game", "shop", String::new(), at_ms).of_match((id, "1"), &request, HOUR_MS);
         let end = Finish {
             outcome: Some(winner.into()),
             ..end_of(id, 1)
@@ -318,7 +318,8 @@ async fn the_webhook_of_a_players_job_keeps_its_id_when_the_call_is_made_again(p
     // Returns the id of the commit's job, and loses the commit.
     let commit = async |scope: &str, key: &str, op: &str| {
         let request = format!(r#"{{"op":"commit","key":"k","ops":[{op}]}}"#);
-        let commit = Commit::new("game", "shop", String::new(), 1).of_match(MatchId::from_u128(1), &request, HOUR_MS);
+        let commit =
+            Commit::new("game", "shop", String::new(), 1).of_match((MatchId::from_u128(1), "1"), &request, HOUR_MS);
         let commit = Commit {
             player: Some(PlayerId::from_u128(1)),
             keys: vec![CommitKey::chosen(scope, key, HOUR_MS).unwrap()],

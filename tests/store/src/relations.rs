@@ -36,7 +36,7 @@ pub(super) async fn commit(store: &Store, ops: Value) -> Committed {
     let mut commit = Commit::new("game", "game", "operator".into(), 0);
     commit.social = LIMITS;
     let request = json!({"op": "commit", "key": "k", "ops": ops}).to_string();
-    match commit.of_match(match_id(), &request, 60_000) {
+    match commit.of_match((match_id(), "1"), &request, 60_000) {
         Ok(commit) => store.commit(commit).await.unwrap(),
         Err(rejection) => Committed::Refused(rejection),
     }

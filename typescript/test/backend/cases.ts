@@ -74,7 +74,7 @@ async function ask(ctx: Context, { op, owner, owners, board, view, collection, k
     const values = owner === null ? ctx.storage(collection) : ctx.storageOf(owner, collection);
     return op === "get" ? values.get(key) : values.list(options);
   }
-  const commit = ctx.commit(key);
+  const commit = key === undefined ? ctx.commit() : ctx.commit(key, options);
   if (once !== undefined) commit.once(once);
   for (const { op, owner, name, amount, collection, key, value, board, score, max_members, ...options } of ops) {
     if (op === "add") commit.add(owner, name, amount, options);

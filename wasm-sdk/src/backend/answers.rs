@@ -41,8 +41,8 @@ fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, Failed> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Failed {
-    /// The cause, for programs: `conflict`, `floor`, `ceiling`, `full`, `blocked`, `not_found`, `invalid`, `busy` or `too_large`; of
-    /// HTTP also `refused`, `timeout` and `unreachable`; `undecodable` if the answer does not fit the type. Others may come.
+    /// The cause, for programs: `conflict`, `floor`, `ceiling`, `full`, `blocked`, `not_found`, `key_reused`, `invalid`, `busy` or
+    /// `too_large`; of HTTP also `refused`, `timeout` and `unreachable`; `undecodable` if the answer does not fit the type. Others may come.
     pub code: String,
     /// The cause, for people.
     pub message: String,

@@ -114,6 +114,13 @@ impl Backend {
         self.handler("gate", "join", f, |data| replacement("data", data))
     }
 
+    /// Declares the gate that may refuse a player before they enter a world whose entry zone has this module, and says where they enter.
+    pub fn enter_gate<E: Into<Error>>(self, f: impl Handler<Entering, Entrance, E>) -> Self {
+        self.handler("gate", "enter", f, |entrance| {
+            answer((entrance != Entrance::new()).then_some(entrance))
+        })
+    }
+
     pub(super) fn handler<I: DeserializeOwned, O, E: Into<Error>>(
         mut self,
         kind: &'static str,
@@ -286,6 +293,48 @@ pub struct Joining {
     /// The client's data, or `null`. With the codec binary it is text in base64, and the gate returns its own data in the same form.
     #[serde(default)]
     pub data: Value,
+}
+
+/// The input of [`Backend::enter_gate`]. The player is [`Call::player`].
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[non_exhaustive]
+pub struct Entering {
+    /// The world's name.
+    pub world: String,
+    /// The zone that the client has asked for.
+    pub zone: Option<String>,
+    /// The client's data, or `null`.
+    #[serde(default)]
+    pub data: Value,
+}
+
+/// The answer of [`Backend::enter_gate`]: where a player enters a world, and with which data.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[must_use]
+pub struct Entrance {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    zone: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    data: Option<Value>,
+}
+
+impl Entrance {
+    /// Lets the player in, and changes nothing.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Sets the zone that the player enters.
+    pub fn zone(mut self, zone: &str) -> Self {
+        self.zone = Some(zone.to_owned());
+        self
+    }
+
+    /// Sets the data that the zone's [`join`](crate::Match::join) gets in place of the client's.
+    pub fn data(mut self, data: Value) -> Self {
+        self.data = Some(data);
+        self
+    }
 }
 
 /// Which score a board keeps of those that an owner submits.

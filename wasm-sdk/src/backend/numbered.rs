@@ -32,6 +32,19 @@ impl Context {
         self.host.ask(request, &json.text());
     }
 
+    /// Commits as [`commit`](Context::commit) does, but a known key with other operations is refused with `key_reused`.
+    pub fn commit_strict(&mut self, request: u32, key: &str, commit: impl AsRef<Commit>) {
+        let head = Object::op("commit").with("key", key).with("strict", &true);
+        self.host.ask(request, &commit.as_ref().within(head).text());
+    }
+
+    /// Commits as [`commit`](Context::commit) does, without a key. Each call is applied once. A match that is restored from a save and
+    /// plays a part again makes a new commit there.
+    pub fn commit_keyless(&mut self, request: u32, commit: impl AsRef<Commit>) {
+        let json = commit.as_ref().within(Object::op("commit"));
+        self.host.ask(request, &json.text());
+    }
+
     /// Reads a counter. The answer is an `i64`, and 0 if the counter was never changed.
     pub fn counter<'o>(&mut self, request: u32, owner: impl Into<Owner<'o>>, name: &str) {
         self.host.ask(request, &requests::counter(owner.into(), name));

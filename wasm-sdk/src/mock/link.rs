@@ -3,6 +3,8 @@
 
 use std::collections::VecDeque;
 
+use serde_json::Value;
+
 use super::cluster::{Cluster, Outcome, SCAN_MAX};
 use super::outputs::Request;
 use super::recorder::{Recorder, Unserved};
@@ -44,6 +46,15 @@ impl Link {
         self.answers.push(answer.clone());
         answer
     }
+}
+
+/// Takes the line for the match's log out of the answer to a commit.
+pub(super) fn take_warning(outcome: &mut Outcome) -> Option<String> {
+    let entry = outcome.as_mut().ok()?.first_mut()?;
+    let mut answer: Value = entry.data.json().ok()?;
+    let warning = answer.get_mut("ok")?.as_object_mut()?.remove("warning")?;
+    entry.data = Payload::of_json(&answer);
+    warning.as_str().map(str::to_owned)
 }
 
 /// Returns the answer to a scan of these values, with a cursor if more remain.

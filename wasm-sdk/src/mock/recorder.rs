@@ -9,7 +9,8 @@ use super::budget::{self, Meter, fail};
 use super::notes::Notes;
 use super::outputs::{Output, Request};
 use super::tables::Tables;
-use crate::context::{Imports, Level, Place, SCAN_AFTER};
+use super::travellers::Travellers;
+use crate::context::{Imports, LOSSY, Level, Place, SCAN_AFTER};
 use crate::inputs::Misfits;
 use crate::manifest::{Codec, Manifest};
 use crate::payload::Payload;
@@ -85,6 +86,8 @@ pub(crate) struct Recorder {
     pub(super) label: BTreeMap<String, String>,
     pub(super) outcome: Option<Payload>,
     pub(super) requests: Vec<Request>,
+    pub(super) lossy_mail: Vec<Request>,
+    pub(super) travellers: Travellers,
     pub(super) has_cluster: bool,
     pub(super) unserved: VecDeque<Unserved>,
     /// The prefix, the cursor and the limit of the last scan with each number.
@@ -133,6 +136,8 @@ impl Recorder {
             label: BTreeMap::new(),
             outcome: None,
             requests: Vec::new(),
+            lossy_mail: Vec::new(),
+            travellers: Travellers::default(),
             has_cluster: false,
             unserved: VecDeque::new(),
             scans: BTreeMap::new(),
@@ -318,6 +323,7 @@ impl Imports for Recorder {
         let hears = |(seat, occupant): &(&Seat, &Occupant)| Self::hears(&to, **seat, occupant.role);
         let heard_by = self.seats.iter().filter(hears).map(|(seat, _)| *seat).collect();
         let data = Payload::from(data);
+        self.travellers.keep(&to, &data);
         self.outputs.push(Output { to, data, heard_by });
     }
 
@@ -484,12 +490,17 @@ impl Imports for Recorder {
     }
 
     fn tell(&mut self, request: u32, target: &str, data: &[u8]) {
+        let (bytes, lossy_target) = (target.len() + data.len(), target.strip_prefix(LOSSY));
         let tell = Request::Tell {
             request,
-            target: target.to_owned(),
+            target: lossy_target.unwrap_or(target).to_owned(),
             data: data.into(),
         };
-        self.request(target.len() + data.len(), Some(request), tell);
+        if lossy_target.is_none() {
+            self.request(bytes, Some(request), tell);
+        } else if self.request(bytes, None, tell.clone()) {
+            self.lossy_mail.push(tell);
+        }
     }
 
     fn transfer(&mut self, request: u32, seat: Seat, target: &str, ctx: &[u8]) {
@@ -507,6 +518,8 @@ impl Imports for Recorder {
             ctx: ctx.into(),
         };
         if self.request(bytes, Some(request), transfer) {
+            self.travellers
+                .depart(seat, self.seats[&seat].clone(), request, ctx.into());
             self.throw_out(seat, LeaveReason::Transferred);
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use rookery_rules::commit::{Commit, Receipt};
-use rookery_rules::subjects::Receipts;
+use rookery_rules::subjects::Subjects;
 
 use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::{Store, StoreError};
@@ -23,20 +23,21 @@ const LOCK: Sql = Sql {
 
 /// Each row `[namespace, key]`.
 const READ: Sql = Sql {
-    sqlite: "select k.namespace, k.key, k.answer from jsonb_each($1) as r
+    sqlite: "select k.namespace, k.key, k.answer, k.ops_digest from jsonb_each($1) as r
              cross join commit_keys k on k.namespace = r.value ->> 0 and k.key = r.value ->> 1",
-    postgres: "select k.namespace, k.key, k.answer from jsonb_array_elements($1::jsonb) as r (v), lateral (
+    postgres:
+        "select k.namespace, k.key, k.answer, k.ops_digest from jsonb_array_elements($1::jsonb) as r (v), lateral (
                    select * from commit_keys where namespace = r.v ->> 0 and key = r.v ->> 1 limit 1) as k",
 };
 
-/// Each row `[namespace, key, answer]`. The rows exist; an insert finds them by the index, whatever the planner thinks of the table.
+/// Each row `[namespace, key, answer, digest]`. The rows exist; an insert finds them by the index, whatever the planner thinks of the table.
 const ANSWER: Sql = Sql {
-    sqlite: "insert into commit_keys (namespace, key, answer, expires_at)
-             select r.value ->> 0, r.value ->> 1, r.value ->> 2, 0 from jsonb_each($1) as r where true
-             on conflict (namespace, key) do update set answer = excluded.answer",
-    postgres: "insert into commit_keys (namespace, key, answer, expires_at)
-               select r.v ->> 0, r.v ->> 1, r.v ->> 2, 0 from jsonb_array_elements($1::jsonb) as r (v)
-               on conflict (namespace, key) do update set answer = excluded.answer",
+    sqlite: "insert into commit_keys (namespace, key, answer, ops_digest, expires_at)
+             select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, 0 from jsonb_each($1) as r where true
+             on conflict (namespace, key) do update set answer = excluded.answer, ops_digest = excluded.ops_digest",
+    postgres: "insert into commit_keys (namespace, key, answer, ops_digest, expires_at)
+               select r.v ->> 0, r.v ->> 1, r.v ->> 2, (r.v ->> 3)::bigint, 0 from jsonb_array_elements($1::jsonb) as r (v)
+               on conflict (namespace, key) do update set answer = excluded.answer, ops_digest = excluded.ops_digest",
 };
 
 /// Each row `[namespace, key]`.
@@ -65,11 +66,12 @@ pub(super) type Name = (String, String);
 pub(super) struct Keys(BTreeMap<Name, String>);
 
 impl Keys {
-    /// Locks the keys, and returns the receipts of those that were used before.
+    /// Locks the keys, and gives `subjects` the receipts and digests of those that were used before.
     pub(super) async fn lock(
         transaction: &mut Transaction,
         commits: &[&Commit],
-    ) -> Result<(Self, Receipts), StoreError> {
+        subjects: &mut Subjects,
+    ) -> Result<Self, StoreError> {
         // A function's answer is known already, which mostly saves a statement.
         let mut asked: BTreeMap<Name, (String, u64, Option<PlayerId>)> = BTreeMap::new();
         for commit in commits {
@@ -80,7 +82,7 @@ impl Keys {
                     .or_insert_with(|| (answer(), key.keep_ms, commit.player));
             }
         }
-        let (mut inserted, mut receipts) = (BTreeMap::new(), Receipts::new());
+        let mut inserted = BTreeMap::new();
         if !asked.is_empty() {
             let rows = asked
                 .iter()
@@ -96,10 +98,12 @@ impl Keys {
         if !asked.is_empty() {
             // A key that was swept between the two statements has no row to lock, and its commit counts as new.
             for row in transaction.rows(&READ, vec![Arg::list(asked.keys())]).await? {
-                receipts.insert(name_of(&row)?, receipt_of(&row)?);
+                let (name, digest) = (name_of(&row)?, row.get::<Option<i64>>("ops_digest")?);
+                subjects.digests.extend(digest.map(|digest| (name.clone(), digest)));
+                subjects.receipts.insert(name, receipt_of(&row)?);
             }
         }
-        Ok((Self(inserted), receipts))
+        Ok(Self(inserted))
     }
 
     /// The length of the answer under a key, if this transaction has inserted it.
@@ -107,12 +111,13 @@ impl Keys {
         self.0.get(name).map(String::len)
     }
 
-    pub(super) async fn write(self, transaction: &mut Transaction, receipts: &Receipts) -> Result<(), StoreError> {
+    pub(super) async fn write(self, transaction: &mut Transaction, subjects: &Subjects) -> Result<(), StoreError> {
         let (mut answered, mut free) = (Vec::new(), Vec::new());
         for (name @ (namespace, key), inserted) in &self.0 {
-            match receipts.get(name).map(encode) {
-                Some(answer) if answer == *inserted => {}
-                Some(answer) => answered.push((namespace, key, answer)),
+            let digest = subjects.digests.get(name);
+            match subjects.receipts.get(name).map(encode) {
+                Some(answer) if answer == *inserted && digest.is_none() => {}
+                Some(answer) => answered.push((namespace, key, answer, digest)),
                 None => free.push((namespace, key)),
             }
         }

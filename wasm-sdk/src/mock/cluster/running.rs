@@ -72,6 +72,7 @@ impl<'a> Runs<'a> {
             host,
             input_number: 0,
             scan_cursor: None,
+            refusal_reason: None,
             sender_module: None,
             is_sync_due: false,
         };
