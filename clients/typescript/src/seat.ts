@@ -95,7 +95,7 @@ export class Seat {
     private readonly host: SeatHost,
     readonly key: number,
     joined: Joined,
-    private how: { role?: unknown; ctx?: unknown; password?: unknown },
+    private readonly how: { role?: unknown; ctx?: unknown; password?: unknown },
   ) {
     this.match = joined.match;
     this.seq = joined.seq;
@@ -242,7 +242,8 @@ export class Seat {
 
   hear(push: Message): void {
     if (this.#status === "over") return;
-    if (push.type !== "match.waiting") this.#goOn();
+    // These pushes of the old match may still arrive during a transfer, and do not end its wait.
+    if (push.type !== "match.waiting" && (this.#waitsFor !== "transfer" || !/data|players|ack|frame|resend/.test(push.type))) this.#goOn();
     const isRepeat = this.#isReset && push.type === "match.reset" && push.seq === this.seq;
     this.#isReset = false;
     if (isRepeat) return;
@@ -314,8 +315,10 @@ export class Seat {
     this.#status = "away";
     this.#joinAt = this.host.now + JOIN_MS;
     this.host.ask({ type: "match.join", match, ...this.how, ...(isHere ? { since: this.seq } : {}) }, (answer) => {
-      if (answer.type === "error") this.#refused(answer as Message & Reason);
-      else this.joined(answer as Message & Joined);
+      if (answer.type !== "error") this.joined(answer as Message & Joined);
+      // The player has moved once more since the session named this match.
+      else if (!isHere && answer.code === "match.too_many" && answer.details.match) this.#join(answer.details.match);
+      else this.#refused(answer as Message & Reason);
     });
   }
 
@@ -370,7 +373,9 @@ export class Seat {
     this.#latest.clear();
     this.#values.clear();
     this.#unconfirmed = new Set();
-    this.how = { role: this.how.role };
+    delete this.how.password;
+    // A gate of the new match may need the data of the first join, which a match of another codec could not read.
+    if (joined.codec !== this.#codec) delete this.how.ctx;
     this.match = joined.match;
     this.seq = joined.seq;
     this.#codec = joined.codec;

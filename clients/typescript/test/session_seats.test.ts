@@ -49,9 +49,9 @@ test("a change of the players is told once", () => {
   assert.deepEqual(talk.heard.slice(2), ["players", "reset"]);
 });
 
-test("a transfer keeps the role for later joins, and neither the context nor open inputs", () => {
+test("a transfer keeps the role and the context for later joins, and neither the password nor open inputs", () => {
   const talk = opened();
-  talk.ask({ type: "match.join", match: "m", role: "spectator", ctx: { skin: 1 } });
+  talk.ask({ type: "match.join", match: "m", role: "spectator", ctx: { skin: 1 }, password: "secret" });
   talk.answer("match.join", JOINED);
   talk.push({ type: "match.kicked", match: "m", seq: 11, reason: "restored" });
   assert.deepEqual(talk.answer("match.join", JOINED).ctx, { skin: 1 });
@@ -60,9 +60,66 @@ test("a transfer keeps the role for later joins, and neither the context nor ope
   assert.equal(talk.results.get(call), "connection_lost");
   talk.cut();
   talk.open();
-  const { match, role, ctx } = talk.refuse("match.join", "match.full");
-  assert.deepEqual([match, role, ctx], ["other", "spectator", undefined]);
+  const { match, role, ctx, password } = talk.refuse("match.join", "match.full");
+  assert.deepEqual([match, role, ctx, password], ["other", "spectator", { skin: 1 }, undefined]);
   assert.match(talk.heard.at(-1) ?? "", /^over: refused/);
+});
+
+test("a transfer to a match of another codec drops the context", () => {
+  const talk = opened();
+  talk.ask({ type: "match.join", match: "m", ctx: { skin: 1 } });
+  talk.answer("match.join", JOINED);
+  talk.push({ ...JOINED, type: "match.moved", to: "other", codec: "binary" });
+  talk.cut();
+  talk.open();
+  assert.equal(talk.answer("match.join", { ...JOINED, match: "other", codec: "binary" }).ctx, undefined);
+});
+
+test("a rejoin waits for its world, and has moved if another zone answers", () => {
+  const talk = opened();
+  talk.ask({ type: "world.enter", world: "w", ctx: { character: 2 } });
+  talk.answer("world.enter", JOINED);
+  talk.cut();
+  talk.open({ resumed: true, gone: [{ match: "m", why: "join_again" }] });
+  talk.heard = [];
+  for (const code of ["unavailable", "world.not_online"]) {
+    talk.refuse("match.join", code);
+    idle(talk, 1000);
+  }
+  assert.deepEqual(talk.answer("match.join", { ...JOINED, match: "cave", seat: 4, seq: 2, rejoined: true }).ctx, { character: 2 });
+  talk.send("a");
+  assert.deepEqual([talk.heard, talk.said.at(-1)?.match], [["moved"], "cave"]);
+});
+
+test("a rejoin follows a player who has moved once more, but only after a transfer", () => {
+  const talk = Conversation.seated();
+  talk.cut();
+  talk.open({ resumed: true, gone: [{ match: "m", why: "moved", to: "cave" }] });
+  assert.equal(talk.refuse("match.join", "match.too_many", { match: "lake" }).match, "cave");
+  assert.equal(talk.answer("match.join", { ...JOINED, match: "lake" }).match, "lake");
+  assert.equal(talk.heard.at(-1), "moved");
+  talk.cut();
+  talk.open();
+  talk.refuse("match.join", "match.too_many", { match: "cave" });
+  assert.match(talk.heard.at(-1) ?? "", /^over: refused/);
+});
+
+test("the wait for a transfer lasts until the move, whatever the old match still sends", () => {
+  const talk = Conversation.seated();
+  talk.send("door");
+  talk.push({ type: "match.waiting", match: "m", why: "transfer" });
+  talk.push({ type: "match.ack", match: "m", n: 1 });
+  talk.push({ type: "match.data", match: "m", seq: 11, at: 5, data: "bye" });
+  assert.deepEqual(talk.heard.slice(2), ["waiting", "data bye"]);
+  talk.push({ ...JOINED, type: "match.moved", to: "cave" });
+  assert.deepEqual(talk.heard.slice(4), ["waiting", "moved"]);
+});
+
+test("the application hears of a refused transfer, and the seat stays", () => {
+  const talk = Conversation.seated();
+  talk.push({ type: "error", code: "match.refused", message: "refused", details: { match: "m", reason: "the cave is full" } });
+  talk.send("a");
+  assert.deepEqual([talk.heard.slice(2), numbers(talk)], [["error"], [1]]);
 });
 
 test("a lost match takes no more inputs, and needs no leave", () => {

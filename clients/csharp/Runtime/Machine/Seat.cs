@@ -176,7 +176,9 @@ namespace Rookery.Machine
         {
             if (status == Status.Over) return;
             var type = push["type"].AsString();
-            if (type != "match.waiting") GoOn();
+            // These pushes of the old match may still arrive during a transfer, and do not end its wait.
+            var isTrailing = type is "match.data" or "match.players" or "match.ack" or "match.frame" or "match.resend";
+            if (type != "match.waiting" && !(waitsFor == "transfer" && isTrailing)) GoOn();
             var isRepeat = isReset && type == "match.reset" && push["seq"].AsLong() == Seq;
             isReset = false;
             if (isRepeat) return;
@@ -287,11 +289,15 @@ namespace Rookery.Machine
             status = Status.Away;
             joinAt = host.Now + JoinMs;
             var request = new Json { ["type"] = "match.join", ["match"] = match, ["role"] = role, ["ctx"] = ctx, ["password"] = password };
-            if (match == Match) request["since"] = Seq;
+            var isHere = match == Match;
+            if (isHere) request["since"] = Seq;
             host.Ask(request, answer =>
             {
-                if (answer["type"].AsString() == "error") Refused(answer);
-                else Joined(answer);
+                var seatedIn = answer["details"]["match"].AsString();
+                if (answer["type"].AsString() != "error") Joined(answer);
+                // The player has moved once more since the session named this match.
+                else if (!isHere && answer["code"].AsString() == "match.too_many" && seatedIn.Length > 0) Join(seatedIn);
+                else Refused(answer);
             });
         }
 
@@ -359,7 +365,9 @@ namespace Rookery.Machine
             Abandon();
             latest.Clear();
             ForgetValues();
-            ctx = password = Json.Absent;
+            password = Json.Absent;
+            // A gate of the new match may need the data of the first join, which a match of another codec could not read.
+            if (joined["codec"].AsString() != codec) ctx = Json.Absent;
             Match = joined["match"].AsString();
             Seq = joined["seq"].AsLong();
             codec = joined["codec"].AsString();

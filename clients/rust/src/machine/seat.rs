@@ -25,6 +25,8 @@ use crate::payload::Payload;
 // The server answers a join after 30 s at the latest.
 const JOIN_MS: Time = 40_000;
 const OPEN_AGAIN_MS: Time = 1000;
+// These pushes of the old match may still arrive during a transfer, and do not end its wait.
+const TRAILING: [&str; 4] = ["match.data", "match.players", "match.ack", "match.resend"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Status {
@@ -78,6 +80,8 @@ pub(super) struct Seat {
     inputs: Inputs,
     values: Values,
     join_at: Option<Time>,
+    /// The last join has asked for another match, to which the player was transferred.
+    is_following: bool,
     /// The fields of the join that the seat needs when it has to join again.
     how: Message,
 }
@@ -111,6 +115,7 @@ impl Seat {
             inputs: Inputs::new(joined.n),
             values: Values::default(),
             join_at: None,
+            is_following: false,
             how,
         }
     }
@@ -162,7 +167,9 @@ impl Seat {
 
     /// A frame of the match's state shows the effects of the inputs up to `n`.
     pub(super) fn show(&mut self, n: u64, wire: &mut Wire) {
-        self.go_on(wire);
+        if !self.is_in_transfer() {
+            self.go_on(wire);
+        }
         self.inputs.show(n, wire);
         if self.inputs.has_unsent() {
             self.flush(wire);
@@ -346,7 +353,7 @@ impl Seat {
     }
 
     pub(super) fn hear(&mut self, mut push: Message, wire: &mut Wire) {
-        if push.kind != "match.waiting" {
+        if push.kind != "match.waiting" && !(self.is_in_transfer() && TRAILING.contains(&push.kind.as_str())) {
             self.go_on(wire);
         }
         let seq = push.number("seq").unwrap_or_default();
@@ -421,6 +428,10 @@ impl Seat {
         is_new
     }
 
+    fn is_in_transfer(&self) -> bool {
+        self.waits_for.as_deref() == Some("transfer")
+    }
+
     fn go_on(&mut self, wire: &mut Wire) {
         if self.waits_for.take().is_some() {
             wire.tell(self.id, MatchEvent::Waiting(None));
@@ -430,8 +441,9 @@ impl Seat {
     fn join(&mut self, target: &str, wire: &mut Wire) {
         self.status = Status::Away;
         self.join_at = Some(wire.now + JOIN_MS);
+        self.is_following = target != self.target;
         let mut join = self.how.clone().with_text("match", target);
-        if target == self.target && !self.is_behind {
+        if !self.is_following && !self.is_behind {
             join = join.with("since", int(self.seq));
         }
         wire.ask(join, Asked::Seat(self.id, SeatAsked::Join));
@@ -441,6 +453,13 @@ impl Seat {
         if error.is_temporary() {
             self.join_at = Some(wire.now + error.retry_ms().unwrap_or(RETRY_MS));
             return;
+        }
+        // The player has moved once more since the session named this match.
+        if self.is_following
+            && error.is(ErrorCode::MatchTooMany)
+            && let Some(target) = error.details.get("match").and_then(|target| target.as_str())
+        {
+            return self.join(target, wire);
         }
         let Code::Server(code) = error.code else {
             return self.end(Over::Refused(error), wire);
@@ -488,7 +507,9 @@ impl Seat {
         self.channel = None;
         self.values.forget();
         self.is_behind = false;
-        self.how.fields.retain(|field, _| field == "role");
+        // A gate of the new match may need the data of the first join, which a match of another codec could not read.
+        let keeps_ctx = joined.codec == self.codec;
+        (self.how.fields).retain(|field, _| field == "role" || (field == "ctx" && keeps_ctx));
         self.target.clone_from(&joined.target);
         self.seq = joined.seq;
         self.codec = joined.codec;

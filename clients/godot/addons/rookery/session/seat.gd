@@ -18,6 +18,8 @@ const _OPEN_AGAIN_MS := 1000.0
 # The server answers a join after 30 s at the latest.
 const _JOIN_MS := 40_000.0
 const _NOBODY := -1
+# These pushes of the old match may still arrive during a transfer, and do not end its wait.
+const _TRAILING: Array[String] = ["match.data", "match.players", "match.ack", "match.frame", "match.resend"]
 
 var key: int
 var match_id: String
@@ -169,7 +171,7 @@ func joined(answer: Dictionary) -> void:
 func hear(push: Dictionary) -> void:
 	if _status == _Status.OVER:
 		return
-	if push.type != "match.waiting":
+	if push.type != "match.waiting" and not (_waits_for == "transfer" and push.type in _TRAILING):
 		_go_on()
 	var is_repeat: bool = _is_reset and push.type == "match.reset" and push.seq == seq
 	_is_reset = false
@@ -268,12 +270,15 @@ func _join(id: String) -> void:
 	var request := _how.merged({"type": "match.join", "match": id})
 	if id == match_id:
 		request["since"] = seq
-	_out.ask(request, _answered_join, self)
+	_out.ask(request, _answered_join.bind(id == match_id), self)
 
 
-func _answered_join(answer: Dictionary) -> void:
+func _answered_join(answer: Dictionary, is_here: bool) -> void:
 	if answer.type != "error":
 		joined(answer)
+	elif not is_here and answer.code == "match.too_many" and answer.details.get("match"):
+		# The player has moved once more since the session named this match.
+		_join(answer.details["match"])
 	elif _Refusal.is_temporary(answer):
 		_join_at = _out.now + _Refusal.retry_ms(answer, _RETRY_MS)
 	elif answer.code == "match.closed" and answer.details.get("status"):
@@ -335,7 +340,10 @@ func _move(answer: Dictionary) -> void:
 	inputs.forget_latest()
 	_values.clear()
 	_unconfirmed = {}
-	_how = {"role": _how.role} if _how.has("role") else {}
+	_how.erase("password")
+	# A gate of the new match may need the data of the first join, which a match of another codec could not read.
+	if answer.codec != _codec:
+		_how.erase("ctx")
 	match_id = answer["match"]
 	inputs.match_id = match_id
 	seq = answer.seq
