@@ -71,6 +71,7 @@ mod cluster {
     mod upgrading;
     mod views;
     mod village;
+    mod warnings;
     mod watchers;
     mod whole_recordings;
     mod wire;

@@ -579,12 +579,18 @@ impl Operations for Operator {
         let to = published.row.digest;
         let care = Care::of(request.force);
         self.parts.matches.upgrade_match_with(&row, to, care).await?;
+        let (owner, view) = (&row.configuration.owner.name, PeerRequest::View { target: row.id });
+        let last = match self.parts.peers.ask(owner, &view, ASK_TIMEOUT).await {
+            Ok(PeerAnswer::View(view)) => view.upgrade.filter(|last| (last.from, last.to) == (row.digest, to)),
+            Ok(_) | Err(_) => None,
+        };
         Ok(Upgraded {
             id: row.id,
             module: row.module,
             version: published.row.version,
             digest: to,
             from: row.digest,
+            warnings: last.map(|last| last.warnings).unwrap_or_default(),
         })
     }
 

@@ -90,7 +90,7 @@ declare namespace Api {
     failures?: Failure[];
     trouble?: Trouble[];
     usage?: { events: number; budgets: Budget[] };
-    upgrade?: { from: string; state: string; why?: string };
+    upgrade?: { from: string; state: string; why?: string; warnings?: string[] };
     label?: Record<string, string>;
     recorded?: Recorded;
     record?: MatchRecord;
@@ -199,7 +199,9 @@ declare namespace Api {
     sign_ins: unknown[];
     sessions: { session: string; node: string; opened_at: number; matches: string[] }[];
     matches: { match: string; module: string; name?: string; owner: string; created_at: number }[];
+    places?: { world: string; zone: string; match: string }[];
   };
+  type Warned = { warnings?: string[] };
   type ChatLine = { channel: string; message: number; from: string; name?: string; text: string; at: number };
   type Stored = {
     module: string;

@@ -3,6 +3,8 @@
 
 import { ApiError, call, path, sleep, withQuery } from "./api.js";
 
+/** The different warnings that are shown. */
+const WARNINGS_MAX = 20;
 /** Matches that are upgraded at the same time. So many may fail before the first failure is known. */
 const AT_ONCE = 8;
 /** A match that is starting or being moved is asked so often, with this pause. */
@@ -18,6 +20,8 @@ export class Rollout {
   ended = 0;
   /** @type {Map<string, string>} Why each match has failed. */
   failed = new Map();
+  /** @type {Map<string, string>} The warnings of the upgrades, each with a match that has logged it. */
+  warnings = new Map();
   /** @type {Set<string>} Matches that got the version, and have not failed since. */
   upgraded = new Set();
   /** @type {unknown} The error that ended it. */
@@ -102,7 +106,9 @@ export class Rollout {
   async #upgrade(match, tries = TRIES) {
     const id = match.match;
     try {
-      await call("POST", path`matches/${id}/upgrade`, { json: { to: this.target.digest } });
+      /** @type {Api.Warned} */
+      const { warnings = [] } = await call("POST", path`matches/${id}/upgrade`, { json: { to: this.target.digest } });
+      for (const warning of warnings) if (this.warnings.size < WARNINGS_MAX) this.warnings.set(warning, id);
       this.upgraded.add(id);
       this.#watched.set(id, match.usage?.events ?? 0);
     } catch (error) {

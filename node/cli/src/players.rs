@@ -193,8 +193,17 @@ fn show(who: &Who) -> anyhow::Result<ExitCode> {
         let since = time(open.opened_at);
         lines.push(("session", format!("{} on {} since {since}", open.session, open.node)));
     }
+    for place in &view.places {
+        let words = format!("{}/{}, match {}", place.world, place.zone, place.id);
+        lines.push(("zone", plain(&words)));
+    }
     for live in &view.matches {
-        lines.push(("match", format!("{} of {} on {}", live.id, live.module, live.owner)));
+        let name = live.name.as_ref().map(|name| format!(", named {}", plain(name)));
+        let (id, module, owner) = (live.id, &live.module, &live.owner);
+        lines.push((
+            "match",
+            format!("{id} of {module} on {owner}{}", name.unwrap_or_default()),
+        ));
     }
     print(&who.ops, &view, list(&lines))
 }

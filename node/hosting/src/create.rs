@@ -22,12 +22,14 @@ use rookery_gossip::Member;
 use rookery_protocol::client::Payload;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
+use rookery_protocol::trouble::Occurrence;
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
 use rookery_runtime::matches::part::Invitee;
 use rookery_store::{Cas, Configuration, CreateMatchError, MatchKind, MatchRow, MatchStatus, NewMatch as NewRow, Swap};
 
 use super::matches::Matches;
 use super::start_record;
+use crate::logs;
 use crate::modules::{Published, unavailable};
 
 /// How long another node may take to start a match. On first use this includes compiling the module.
@@ -90,7 +92,7 @@ impl Matches {
     /// Creates a match for an operator, also of a module that only the server may create.
     ///
     /// # Errors
-    /// As [`Matches::create`].
+    /// As [`Matches::create`]. If `start` has failed, `details.cause` has the failure's text, which is not for players.
     pub async fn create_for_operator(self: &Arc<Self>, request: CreateRequest) -> Result<MatchId, Refusal> {
         let published = self.version_for_new(&request.module).await?;
         self.create_published(published, None, request, None).await
@@ -129,7 +131,22 @@ impl Matches {
             creator_alive_max: creator.and(row.creator_alive_max),
             ..row
         };
-        self.create_row(published, row).await
+        let match_id = row.id;
+        match self.create_row(published, row).await {
+            Err(refusal) if creator.is_none() && refusal.code == ErrorCode::ModuleInvalid => {
+                Err(self.with_cause(match_id, refusal).await)
+            }
+            created => created,
+        }
+    }
+
+    /// Adds to the refusal of a match what its failed call has thrown, if the match's log has that.
+    async fn with_cause(&self, match_id: MatchId, refusal: Refusal) -> Refusal {
+        let log = logs::read(&self.peers, self.context.store(), match_id, 0).await;
+        match log.unwrap_or_default().into_iter().rev().find_map(|line| line.failure) {
+            Some(failure) => refusal.with("cause", Occurrence::of_failure(&failure).example),
+            None => refusal,
+        }
     }
 
     fn new_row(&self, published: &Published, params: Bytes, creator: Option<PlayerId>) -> NewRow {

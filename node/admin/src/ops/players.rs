@@ -16,12 +16,12 @@ use rookery_protocol::PlayerId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_services::social::player_id;
 use rookery_store::personal::{CREDENTIALS, ErasureCause, SIGN_INS};
-use rookery_store::{BadCursor, PlayerRow, Roster, Sanction, SanctionKind};
+use rookery_store::{BadCursor, MatchKind, PlayerRow, Roster, Sanction, SanctionKind, Store};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 use self::view::{
-    CredentialView, Erased, LiveMatchView, PlayerPage, PlayerSummary, PlayerView, SanctionView, SessionView,
+    CredentialView, Erased, LiveMatchView, PlaceView, PlayerPage, PlayerSummary, PlayerView, SanctionView, SessionView,
 };
 use super::api::{Api, Class, Route};
 use super::failure::{Answer, Failure};
@@ -133,7 +133,11 @@ async fn show<O: Operations>(State(node): Node<O>, id: Id) -> Answer<PlayerView>
     let sessions = players.sessions(player).await;
     let mut matches = stored(store.live_matches_with(player).await)?;
     // A seat reaches the store within seconds.
-    let seated: Vec<_> = sessions.iter().flat_map(|(_, open)| open.matches.clone()).collect();
+    let mut seated: Vec<_> = sessions.iter().flat_map(|(_, open)| open.matches.clone()).collect();
+    let places = places(store, player).await?;
+    seated.extend(places.iter().map(|place| place.id));
+    // A zone outlives its visitors, so a seat of the past says nothing.
+    matches.retain(|row| row.kind != MatchKind::Zone || seated.contains(&row.id));
     for id in seated {
         if matches.iter().all(|known| known.id != id) {
             matches.extend(stored(store.read_match(id).await)?.filter(|row| row.status.is_live()));
@@ -160,7 +164,22 @@ async fn show<O: Operations>(State(node): Node<O>, id: Id) -> Answer<PlayerView>
         sign_ins,
         sessions: sessions.collect(),
         matches: matches.collect(),
+        places,
     }))
+}
+
+/// The live zones that hold a player.
+async fn places(store: &Store, player: PlayerId) -> Result<Vec<PlaceView>, Refusal> {
+    let places = stored(store.places_of(player).await)?.into_iter().filter_map(|place| {
+        let holder = place.holder.filter(|holder| holder.is_live)?;
+        let zone = holder.name.split_once('/').map_or(&*holder.name, |(_, zone)| zone);
+        Some(PlaceView {
+            world: place.world,
+            zone: zone.to_owned(),
+            id: holder.id,
+        })
+    });
+    Ok(places.collect())
 }
 
 async fn export<O: Operations>(State(node): Node<O>, id: Id) -> Result<Response, Failure> {

@@ -188,6 +188,7 @@ impl Operations for Node {
             version: "1.1.0".into(),
             digest,
             from: digest,
+            warnings: Vec::new(),
         })
     }
 

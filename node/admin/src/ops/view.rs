@@ -524,6 +524,9 @@ pub struct Upgraded {
     pub version: String,
     pub digest: Digest,
     pub from: Digest,
+    /// The first warnings that the new version logged while it loaded the match, such as that fields keep old data.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// `POST /v1/matches`.

@@ -79,8 +79,7 @@ function edit(route, { module, collection, key, version, value, value_base64 }) 
     action: "Save",
     async run({ text }) {
       const content = isJson ? { value: typedJson(text) } : { value_base64: text.trim() };
-      await call("PUT", route, { json: { module, collection, key, version, ...content } });
-      return "The value is saved.";
+      return withWarnings("The value is saved.", await call("PUT", route, { json: { module, collection, key, version, ...content } }));
     },
   });
 }
@@ -98,8 +97,7 @@ function create(route) {
     action: "Save",
     async run({ module, collection, key, text }) {
       const json = { module: module.trim(), collection: collection.trim(), key: key.trim(), value: typedJson(text), version: "" };
-      await call("PUT", route, { json });
-      return "The value is saved.";
+      return withWarnings("The value is saved.", await call("PUT", route, { json }));
     },
   });
 }
@@ -114,8 +112,16 @@ function remove(route, { module, collection, key, version }) {
     text: "This cannot be undone.",
     action: "Delete",
     danger: true,
-    run: () => call("DELETE", withQuery(route, { module, collection, key, version })).then(() => "The value is deleted."),
+    run: async () => withWarnings("The value is deleted.", await call("DELETE", withQuery(route, { module, collection, key, version }))),
   });
+}
+
+/**
+ * @param {string} text
+ * @param {Api.Warned} answer
+ */
+function withWarnings(text, { warnings = [] }) {
+  return [text, ...warnings.map((warning) => `Warning: ${warning}.`)].join(" ");
 }
 
 /** @param {string} player */

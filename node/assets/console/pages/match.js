@@ -120,6 +120,7 @@ function overview(match) {
     ["Players", record?.players.length ?? match.players],
     ["Events", usage && number(usage.events)],
     ["Last upgrade", upgrade && [badge(upgrade.state), " from ", code(short(upgrade.from)), upgrade.why && `: ${upgrade.why}`]],
+    ["Its warnings", upgrade?.warnings?.join("; ")],
     ["Created", moment(record?.created_at ?? createdAt(match.match))],
     ["Ended", moment(record?.ended_at)],
     ["Recording", recording(match)],

@@ -150,6 +150,7 @@ function progress(current, others) {
     ),
     error !== undefined && callout("bad", explain(error)),
     [...failed].map(([id, why]) => callout("bad", matchLink(id), `: ${why}`)),
+    [...rollout.warnings].map(([warning, id]) => callout("warn", matchLink(id), `: ${warning}`)),
     phase === "stopped" && failed.size > 0 && empty("Publish a mended version or roll back, and then roll out again."),
   );
   const control = rollout.isRunning

@@ -71,7 +71,7 @@ function sanction(word, given) {
 }
 
 /** @param {Api.Player} player */
-function overview({ player, guest, created_at, seen_at, credentials, sign_ins, sessions, matches }) {
+function overview({ player, guest, created_at, seen_at, credentials, sign_ins, sessions, matches, places = [] }) {
   const ways = credentials.map(({ kind, provider }) => provider ?? kind).join(", ");
   const about = facts([
     ["Id", code(player)],
@@ -80,6 +80,7 @@ function overview({ player, guest, created_at, seen_at, credentials, sign_ins, s
     ["Signed in on", count(sign_ins.length, "client")],
     ["Created", moment(created_at)],
     ["Last seen", moment(seen_at)],
+    ["In the zone", places.length > 0 ? places.map(({ world, zone, match }) => [matchLink(match, `${world}/${zone}`), " "]) : undefined],
   ]);
   const online = table(
     sessions,

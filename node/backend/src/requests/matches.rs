@@ -44,7 +44,8 @@ impl Backend {
         match self.matches.create_for_operator(request).await {
             Ok(id) => Ok(json!({ "match": id }).to_string()),
             Err(refusal) => {
-                let reason = refusal.details.get("reason").and_then(|reason| reason.as_str());
+                let reason = refusal.details.get("cause").or(refusal.details.get("reason"));
+                let reason = reason.and_then(|reason| reason.as_str());
                 Err(Rejection::new(
                     refusal.code.as_str(),
                     reason.unwrap_or(&refusal.message),

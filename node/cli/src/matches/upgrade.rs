@@ -11,6 +11,7 @@ use rookery_config::parse_duration;
 use rookery_protocol::Digest;
 use rookery_protocol::peer::{LastUpgrade, UpgradeState};
 use rookery_tools::console::say;
+use rookery_tools::deploy::printable;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
 
 pub(crate) use self::stages::upgrade_to_release;
@@ -59,6 +60,9 @@ impl Upgrade {
         let path = format!("/v1/matches/{}/upgrade", segment(target));
         let (to, force) = (self.to, self.force);
         let answer: Upgraded = self.ops.client()?.post(&path, UpgradeRequest { to, force })?;
+        for warning in &answer.warnings {
+            warn(target, warning);
+        }
         say(if self.ops.json {
             pretty(&answer)
         } else {
@@ -66,6 +70,11 @@ impl Upgrade {
         });
         Ok(ExitCode::SUCCESS)
     }
+}
+
+/// Prints a warning that a match has logged during its upgrade.
+fn warn(target: &str, warning: &str) {
+    eprintln!("warning: match {target}: {}", printable(warning));
 }
 
 /// The beginning of a digest, which `--to` takes too.

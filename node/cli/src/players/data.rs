@@ -4,12 +4,12 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use rookery_admin::ops::players::view::{
-    ChannelLines, PlayerCounters, PlayerLines, PlayerScores, PlayerValueStored, PlayerValues, PutPlayerValue,
+    ChannelLines, PlayerCounters, PlayerLines, PlayerScores, PlayerValueDeleted, PlayerValueStored, PlayerValues,
+    PutPlayerValue,
 };
 use rookery_protocol::client::JsonText;
 use rookery_tools::operator::{OpsOptions, segment};
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 
 use super::{Who, plain, print};
 use crate::records::time;
@@ -197,6 +197,7 @@ fn put(named: Named, value: JsonText) -> anyhow::Result<ExitCode> {
         version: named.if_version,
     })?;
     let stored: PlayerValueStored = who.ops.client()?.put_bytes(&who.path("/storage"), &body)?;
+    warn(&stored.warnings);
     print(&who.ops, &stored, format!("stored as version {}", stored.version))
 }
 
@@ -206,8 +207,15 @@ fn unset(named: &Named) -> anyhow::Result<ExitCode> {
     for (name, value) in [("module", &named.module), ("version", &named.if_version)] {
         path.extend(value.as_ref().map(|value| format!("&{name}={}", segment(value))));
     }
-    let answer: Value = named.who.ops.client()?.delete(&path)?;
-    print(&named.who.ops, &answer, "the value is deleted".into())
+    let deleted: PlayerValueDeleted = named.who.ops.client()?.delete(&path)?;
+    warn(&deleted.warnings);
+    print(&named.who.ops, &deleted, "the value is deleted".into())
+}
+
+fn warn(warnings: &[String]) {
+    for warning in warnings {
+        eprintln!("warning: {}", plain(warning));
+    }
 }
 
 fn counters(listed: &Listed) -> anyhow::Result<ExitCode> {

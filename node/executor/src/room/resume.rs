@@ -260,7 +260,7 @@ impl Room {
         let (before, old) = (self.save_for(now_ms, module, out)?, self.game.module().clone());
         self.switch(now_ms, module, before.saved.clone())?;
         self.keep_version(self.game.part().now_ms());
-        self.upgrade_watch = UpgradeWatch::begin(self.game.part(), old, before);
+        self.upgrade_watch = UpgradeWatch::begin(self.game.part(), &self.applied, old, before);
         self.handle_results(now_ms, None, out);
         self.run_follow_ups(now_ms, out);
         Ok(())

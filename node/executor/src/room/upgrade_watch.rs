@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rookery_protocol::peer::{LastUpgrade, UpgradeState};
-use rookery_runtime::matches::machine::{Applied, Saved};
+use rookery_runtime::matches::machine::{Applied, LogLevel, Saved};
 use rookery_runtime::matches::part::HostPart;
 use rookery_runtime::wasm::Module;
 
@@ -27,6 +27,10 @@ const COST_MAX: Duration = Duration::from_millis(500);
 
 /// The most that is kept of the events since the upgrade. All matches of a node may be watched at once.
 const SINCE_BYTES_MAX: usize = 1 << 20;
+
+/// The warnings of an upgrade that are kept for the operator, and the length of each.
+const WARNINGS_MAX: usize = 4;
+const WARNING_BYTES_MAX: usize = 400;
 
 /// The last upgrade of a room, if it had one.
 #[derive(Default)]
@@ -56,14 +60,18 @@ pub(super) enum Finding {
 }
 
 impl UpgradeWatch {
-    /// Watches a match whose last event was its upgrade from `old`.
-    pub(super) fn begin(part: &HostPart, old: Module, before: Portable) -> Self {
+    /// Watches a match whose last event was its upgrade from `old`. `applied` has the results of that event.
+    pub(super) fn begin(part: &HostPart, applied: &Applied, old: Module, before: Portable) -> Self {
+        let warnings = (applied.log.iter())
+            .filter(|(level, _)| matches!(level, LogLevel::Warn | LogLevel::Error))
+            .map(|(_, line)| line[..line.floor_char_boundary(WARNING_BYTES_MAX)].to_owned());
         let last = LastUpgrade {
             from: old.digest(),
             to: part.start().digest,
             at_ms: part.now_ms(),
             state: UpgradeState::Watched,
             why: None,
+            warnings: warnings.take(WARNINGS_MAX).collect(),
         };
         Self::new(last, Some(old), Ok(SinceUpgrade::new(before, part)))
     }

@@ -18,11 +18,11 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::view::{
-    ChannelLine, ChannelLines, PlayerCounters, PlayerLines, PlayerScores, PlayerValueStored, PlayerValues,
-    PutPlayerValue,
+    ChannelLine, ChannelLines, PlaceView, PlayerCounters, PlayerLines, PlayerScores, PlayerValueDeleted,
+    PlayerValueStored, PlayerValues, PutPlayerValue,
 };
-use super::{Id, bad, bad_cursor, named, page_len};
-use crate::ops::api::{Api, Class, Done, Route};
+use super::{Id, bad, bad_cursor, named, page_len, places};
+use crate::ops::api::{Api, Class, Route};
 use crate::ops::failure::{Answer, Failure};
 use crate::ops::operations::Operations;
 use crate::ops::request::{Node, read};
@@ -73,7 +73,10 @@ pub(super) fn api<O: Operations>() -> Api<O> {
             put.body::<PutPlayerValue>().answer::<PlayerValueStored>(),
             put_value::<O>,
         )
-        .route(delete.query::<ValueName>(), delete_value::<O>)
+        .route(
+            delete.query::<ValueName>().answer::<PlayerValueDeleted>(),
+            delete_value::<O>,
+        )
         .route(
             get("/v1/players/{id}/counters", "A player's counters").answer::<PlayerCounters>(),
             counters::<O>,
@@ -189,18 +192,40 @@ async fn put_value<O: Operations>(
         key: put.key,
         version: put.version,
     };
-    let version = write(players, player, name, Some(value.into())).await?;
-    Ok(Json(PlayerValueStored { version }))
+    Ok(Json(write_and_warn(players, player, name, Some(value.into())).await?))
 }
 
 async fn delete_value<O: Operations>(
     State(node): Node<O>,
     id: Id,
     name: Result<Query<ValueName>, QueryRejection>,
-) -> Answer<Done> {
+) -> Answer<PlayerValueDeleted> {
     let ((players, player), Query(name)) = (named(&*node, id)?, name?);
-    write(players, player, name, None).await?;
-    Ok(Json(Done {}))
+    let PlayerValueStored { warnings, .. } = write_and_warn(players, player, name, None).await?;
+    Ok(Json(PlayerValueDeleted { warnings }))
+}
+
+/// Stores or deletes a value, and warns of each zone that may have an older copy of it.
+async fn write_and_warn(
+    players: &Players,
+    player: PlayerId,
+    name: ValueName,
+    value: Option<Bytes>,
+) -> Result<PlayerValueStored, Refusal> {
+    let mut held = places(players.store(), player).await?;
+    let version = write(players, player, name, value).await?;
+    if held.is_empty() {
+        // The player may have entered meanwhile. The value is written, so a failed read is no error.
+        held = places(players.store(), player).await.unwrap_or_default();
+    }
+    let warning = |PlaceView { world, zone, .. }| {
+        format!(
+            "the player is in the zone {world}/{zone}, whose next write may overwrite this change; \
+             disconnect them, wait until they are in no zone, and make the change again"
+        )
+    };
+    let warnings = held.into_iter().map(warning).collect();
+    Ok(PlayerValueStored { version, warnings })
 }
 
 /// Stores or deletes a value, and returns its version, which is empty for one that is absent.

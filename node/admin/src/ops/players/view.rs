@@ -50,8 +50,21 @@ pub struct PlayerView {
     /// The latest 100.
     pub sign_ins: Vec<SignInView>,
     pub sessions: Vec<SessionView>,
-    /// The live matches in which they have or had a seat.
+    /// The live matches in which they have or had a seat, without the zones that they have left.
     pub matches: Vec<LiveMatchView>,
+    /// Where they are, for each world that they are in.
+    #[serde(default)]
+    pub places: Vec<PlaceView>,
+}
+
+/// The zone that holds a player: they have a seat in it, or are still leaving it.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct PlaceView {
+    pub world: String,
+    /// The zone's name within the world.
+    pub zone: String,
+    #[serde(rename = "match")]
+    pub id: MatchId,
 }
 
 /// A way to sign in, without its secret.
@@ -202,6 +215,17 @@ pub struct PutPlayerValue {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct PlayerValueStored {
     pub version: String,
+    /// One for each zone that holds the player, and may overwrite the value.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}
+
+/// The answer to the deletion of a value.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct PlayerValueDeleted {
+    /// One for each zone that holds the player, and may write the value again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// A page of a player's counters.

@@ -1,7 +1,7 @@
 //! `rookery match upgrade --all` and `rookery deploy --upgrade`: upgrades one match, then ten times as many in each stage, and looks
 //! at all of them after each. A module has stages of its own. The command keeps no state, so it can be run again for the rest.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -17,7 +17,7 @@ use rookery_tools::operator::{OpsClient, OpsError, pretty};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{Upgrade, describe, short};
+use super::{Upgrade, describe, short, warn};
 use crate::matches::{MATCHES, fetch};
 
 /// Matches that are upgraded at the same time. So many may fail before the first failure is known.
@@ -29,6 +29,9 @@ const AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 /// The pause between two lines of progress within a stage.
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
+
+/// The different warnings that are printed. The answer of `--json` has all.
+const WARNINGS_PRINTED_MAX: usize = 20;
 
 /// The options of a deploy: the defaults of `rookery match upgrade`, on the routes that the public port has too.
 const OF_RELEASES: Options = Options {
@@ -59,6 +62,9 @@ pub(crate) struct Outcome {
     failed: Vec<Value>,
     ended: usize,
     left: usize,
+    /// The matches that logged warnings during their upgrade.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warned: Vec<Value>,
 }
 
 impl Outcome {
@@ -73,7 +79,11 @@ impl fmt::Display for Outcome {
         write!(
             f,
             "{upgraded} matches upgraded, {failed} failed, {ended} over before their turn, {left} left as they are"
-        )
+        )?;
+        match self.warned.len() {
+            0 => Ok(()),
+            warned => write!(f, "; {warned} with warnings"),
+        }
     }
 }
 
@@ -86,6 +96,9 @@ struct Rollout<'a> {
     /// Matches that were over before their turn.
     ended: usize,
     failed: BTreeMap<MatchId, String>,
+    warned: Vec<Value>,
+    /// The warnings that were printed. Most matches of a module have the same ones.
+    printed: BTreeSet<String>,
 }
 
 pub(super) fn run(command: &Upgrade) -> anyhow::Result<ExitCode> {
@@ -139,6 +152,8 @@ fn roll_out(client: &OpsClient, options: Options, targets: impl Iterator<Item = 
         upgraded: Vec::new(),
         ended: 0,
         failed: BTreeMap::new(),
+        warned: Vec::new(),
+        printed: BTreeSet::new(),
     };
     let mut left = 0;
     for target in targets {
@@ -154,6 +169,7 @@ fn roll_out(client: &OpsClient, options: Options, targets: impl Iterator<Item = 
         failed: failed.collect(),
         ended: rollout.ended,
         left,
+        warned: rollout.warned,
     })
 }
 
@@ -227,7 +243,10 @@ impl Rollout<'_> {
         let mut upgraded = Vec::new();
         for (view, answer) in group.iter().zip(answers) {
             match answer {
-                Ok(_) => upgraded.push((view.id, Some(view.usage.as_ref().map_or(0, |usage| usage.events)))),
+                Ok(answer) => {
+                    self.note_warnings(view, &answer.warnings);
+                    upgraded.push((view.id, Some(view.usage.as_ref().map_or(0, |usage| usage.events))));
+                }
                 Err(OpsError::Refused(refusal)) if refusal.code == ErrorCode::MatchClosed => self.ended += 1,
                 Err(OpsError::Refused(_)) if self.view(view.id)?.status == "ended" => self.ended += 1,
                 Err(error @ OpsError::Refused(_)) => self.fail(view.id, error.to_string()),
@@ -281,6 +300,17 @@ impl Rollout<'_> {
             }
         }
         Ok(())
+    }
+
+    fn note_warnings(&mut self, view: &MatchView, warnings: &[String]) {
+        for warning in warnings {
+            if self.printed.len() < WARNINGS_PRINTED_MAX && self.printed.insert(warning.clone()) {
+                warn(&view.name.clone().unwrap_or_else(|| view.id.to_string()), warning);
+            }
+        }
+        if !warnings.is_empty() {
+            self.warned.push(json!({"match": view.id, "warnings": warnings}));
+        }
     }
 
     fn fail(&mut self, id: MatchId, why: String) {
