@@ -136,6 +136,14 @@ groups:
         annotations:
           summary: "{{ $value }} stored matches of {{ $labels.instance }} are not being saved"
           action: "`rookery status` says which, and why."
+      - alert: RookeryMatchesWaiting
+        expr: rookery_matches_waiting > 0
+        for: 1m
+        labels:
+          severity: warn
+        annotations:
+          summary: "Mail, transfers or leaves wait in {{ $value }} matches of {{ $labels.instance }}"
+          action: "Players may be between zones. `rookery status` says which matches, and why."
       - alert: RookeryMatchesStayParked
         expr: max by (job) (rookery_matches_parked) > 0
         for: 2m

@@ -325,6 +325,8 @@ pub enum Item {
     Resend { seat: Seat, n: u64 },
     /// The join `req` was refused.
     Refused { req: u64, refusal: Refusal },
+    /// The player whom the join `req` follows has come back, because their transfer was refused. Not for gateways of 0.4.0.
+    Returned { req: u64, reason: String },
     /// The join `req` would take a new seat. The gateway calls the module's gate `join`, and asks again with its verdict.
     AskGate {
         req: u64,
@@ -736,6 +738,9 @@ pub struct NodeSummary {
     /// Its zones and `stored` matches of which images are stored in place of states.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub saved_as_images: Vec<AffectedMatches>,
+    /// Its matches whose mail, transfers or leaves have waited for long.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waiting: Vec<AffectedMatches>,
     /// Players with a session here.
     #[serde(default)]
     pub players: u64,
@@ -850,6 +855,9 @@ pub struct LastUpgrade {
     /// How the match returned, or why it could not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
+    /// The first warnings that the new version logged while it loaded the match, such as that fields keep old data.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// Whether a match has kept the version that it was upgraded to.

@@ -15,6 +15,7 @@ pub mod output;
 pub mod part;
 pub mod published;
 pub mod recording;
+pub mod refusal;
 pub mod ring;
 pub mod scan;
 pub mod seats;

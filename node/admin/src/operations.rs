@@ -296,6 +296,7 @@ impl Operations for Operator {
                         .and_then(|summary| summary.without_backup)
                         .filter(|count| *count > 0),
                     unsaved: summary.map(|summary| summary.unsaved.clone()).unwrap_or_default(),
+                    waiting: summary.map(|summary| summary.waiting.clone()).unwrap_or_default(),
                     saved_as_images: summary
                         .map(|summary| summary.saved_as_images.clone())
                         .unwrap_or_default(),

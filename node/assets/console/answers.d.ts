@@ -36,6 +36,7 @@ declare namespace Api {
     suspicion?: { since_ms: number };
     without_backup?: number;
     unsaved?: Affected[];
+    waiting?: Affected[];
     saved_as_images?: Affected[];
     awaiting_room?: number;
     others_lack?: string;

@@ -59,6 +59,9 @@ function ofNode(node) {
   for (const { count, module, example, why } of node.unsaved ?? []) {
     add("bad", `${name} does not save ${matches(count)} of ${module}: ${why}.`, { match: example });
   }
+  for (const { count, module, example, why } of node.waiting ?? []) {
+    add("bad", `On ${name}, something waits in ${matches(count)} of ${module}: ${why}.`, { match: example });
+  }
   for (const { count, module, example, why } of node.saved_as_images ?? []) {
     add("warn", `${name} saves ${matches(count)} of ${module} only as images: ${why}.`, { match: example });
   }

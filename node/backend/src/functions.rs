@@ -187,7 +187,7 @@ impl Backend {
             match key.commit(&commit, locked).await? {
                 Committed::Applied(_) => return Ok(Outcome::Kept(receipt)),
                 Committed::Repeat(first) if has_once => return Ok(Outcome::Unkept(first)),
-                Committed::Repeat(first) => return Ok(Outcome::Kept(first)),
+                Committed::Repeat(first) | Committed::Reused { first, .. } => return Ok(Outcome::Kept(first)),
                 Committed::Refused(rejection) => return Err(CallError::of_commit(&rejection)),
                 Committed::Stale(stale) => {
                     contended.extend(stale.iter().map(|index| name_of(&commit, &commit.seen[*index])));

@@ -1,8 +1,9 @@
 //! Gates: functions that the node asks before a sign-in, a name, a line of chat or a ticket. The module of `backend.gates` has the first
-//! three, and a queue's module the last. `join` has the gate before a seat. `watch` and `replay` are those of a match's module.
+//! three, and a queue's module the last. `join` has the gate before a seat, and `enter` that of a world. `watch` and `replay` are those of a match's module.
 //!
 //! Invariant: a gate that is declared and cannot answer refuses. So does a module that cannot be found.
 
+mod enter;
 mod join;
 
 use std::sync::Arc;
@@ -21,6 +22,7 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+pub use self::enter::Entrance;
 use crate::functions::opening::Stopped;
 use crate::{Backend, Call, CallError, Caller, Player};
 

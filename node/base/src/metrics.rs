@@ -448,6 +448,11 @@ metrics! {
         SaveOutcome::LABELS,
     );
     pub match_image_bytes: IntCounter = counter("rookery_match_image_bytes_total", "Bytes of images of matches that went into the store.");
+    pub zone_journal_bytes: IntCounter = counter("rookery_zone_journal_bytes_total", "Bytes of bases and records of consistent zones that were sent to the store.");
+    pub matches_waiting: IntGauge = gauge(
+        "rookery_matches_waiting",
+        "Matches of this node whose mail, transfers or doors have waited for over 10 s, or whose `leave` keeps failing. `rookery status` says which.",
+    );
     pub matches_unsaved: IntGauge = gauge(
         "rookery_matches_unsaved",
         "Zones and stored matches of this node that are not being saved. `rookery status` says why.",
@@ -642,7 +647,7 @@ metrics! {
     );
     commits: IntCounterVec = counters_from(
         "rookery_commits_total",
-        "Commits of matches, functions and operators. A `stale` one has its function run again.",
+        "Commits of matches, functions and operators. A `stale` one has its function run again. A `reused` one is a repeat with other operations.",
         "outcome",
         CommitOutcome::LABELS,
     );

@@ -149,14 +149,15 @@ fn ends_line(node: &NodeView) -> Option<String> {
     ))
 }
 
-/// The lines of `status` about matches that are not being saved, or only as images.
+/// The lines of `status` about matches that are not being saved, are saved only as images, or have something that waits.
 fn save_lines(node: &NodeView) -> impl Iterator<Item = String> {
     let unsaved = node.unsaved.iter().map(|matches| (matches, "not being saved"));
     let as_images = node
         .saved_as_images
         .iter()
         .map(|matches| (matches, "saved only as images"));
-    unsaved.chain(as_images).map(|(matches, what)| {
+    let waiting = node.waiting.iter().map(|matches| (matches, "waiting"));
+    unsaved.chain(as_images).chain(waiting).map(|(matches, what)| {
         let (name, module, example, why) = (&node.name, &matches.module, matches.example, &matches.why);
         match matches.count {
             1 => format!("{name}: {what}: match {example} of {module}: {why}"),

@@ -8,7 +8,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use rookery_gossip::Member;
+use rookery_gossip::{Member, MemberState, Members};
 use rookery_protocol::Digest;
 use rookery_protocol::peer::lineage::Position;
 
@@ -77,6 +77,15 @@ impl fmt::Display for Release {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}.0", self.0, self.1)
     }
+}
+
+/// A living member that states an older release than this build's.
+pub fn older_member(members: &Members) -> Option<&Member> {
+    let is_older = |member: &&Member| member.facts.contains_key(VERSION) && Release::of(member) < Release::CURRENT;
+    let mut living = members
+        .iter()
+        .filter(|member| !matches!(member.state, MemberState::Dead | MemberState::Leaving));
+    living.find(is_older)
 }
 
 /// A node's spare memory, match slots and processor time: how much it could still take over.

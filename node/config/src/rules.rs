@@ -685,8 +685,29 @@ fn check_queue(at: &str, queue: &Queue, faults: &mut Faults) {
 fn check_world(at: &str, world: &World, faults: &mut Faults) {
     if world.zones.is_empty() {
         faults.rule(&format!("{at}.zones"), "needed: a world has at least one zone");
+    } else if world.standing_zones().next().is_none() {
+        faults.rule(
+            &format!("{at}.zones"),
+            "needed: a zone that is no pattern, as the entry",
+        );
     }
-    if let Some(entry) = world.entry.as_ref().filter(|entry| !world.zones.contains_key(*entry)) {
+    for (name, zone) in &world.zones {
+        let at = format!("{at}.zones.{name}");
+        match name.strip_suffix('*') {
+            Some(_) if zone.max == Some(0) => faults.rule(&format!("{at}.max"), "must be at least 1"),
+            Some(_) if zone.empty_after.is_some_and(|after| after.as_secs() == 0) => {
+                faults.rule(
+                    &format!("{at}.empty_after"),
+                    "must be at least 1s, in which the first player arrives",
+                );
+            }
+            None if zone.max.is_some() || zone.empty_after.is_some() => {
+                faults.rule(&at, "`max` and `empty_after` are for a pattern, whose name ends in `*`");
+            }
+            Some(_) | None => {}
+        }
+    }
+    if let Some(entry) = world.entry.as_ref().filter(|entry| !world.has_standing(entry)) {
         faults.rule(&format!("{at}.entry"), format!("`{entry}` is no zone of this world"));
     }
     for pair in &world.neighbours {

@@ -26,6 +26,9 @@ pub struct KeyDoc {
 }
 
 pub(super) trait Setting: Sized {
+    /// Whether the name of an entry of this type may end in `*`.
+    const MAY_BE_PATTERN: bool = false;
+
     /// Whether its text is a single word, so that a list of them may be separated by spaces.
     const IS_WORD: bool = false;
 
@@ -487,7 +490,8 @@ impl<T: Setting + Default> Setting for BTreeMap<String, T> {
         let mut map = Self::new();
         for (name, raw) in table_of(raw, at, faults)? {
             let path = child(at, &name);
-            check_name(&raw, &path, &name, faults);
+            let prefix = name.strip_suffix('*').filter(|_| T::MAY_BE_PATTERN);
+            check_name(&raw, &path, prefix.unwrap_or(&name), faults);
             if let Some(value) = T::read(raw, &path, faults) {
                 map.insert(name, value);
             }

@@ -100,7 +100,11 @@ section! {
         neighbours: Vec<Vec<String>> = Vec::new(),
         /// The zone in which players arrive who name none. Without it the first one in the alphabet.
         entry: Option<String> = None,
-        /// The zones: each is a module, or a table of `module` and `params`.
+        /// Whether the world is restored as a whole after a crash, so that nothing in it is doubled or lost. Doors, mail, writes and commits
+        /// then wait for the database to have their cause. A zone that was consistent stays so until it ends.
+        consistent: bool = false,
+        /// The zones: each is a module, or a table of `module` and `params`. A name that ends in `*`, such as `dungeon-*`, stands for zones
+        /// on demand.
         zones: BTreeMap<String, Zone> = BTreeMap::new(),
     }
 }
@@ -108,8 +112,30 @@ section! {
 impl World {
     /// The zone in which players arrive who name none.
     pub fn entry_zone(&self) -> Option<&str> {
-        let first = || self.zones.keys().next().map(String::as_str);
+        let first = || self.standing_zones().next().map(|(name, _)| name.as_str());
         self.entry.as_deref().or_else(first)
+    }
+
+    /// The zones that should always run.
+    pub fn standing_zones(&self) -> impl Iterator<Item = (&String, &Zone)> {
+        self.zones.iter().filter(|(name, _)| !name.ends_with('*'))
+    }
+
+    /// Whether the zone should always run.
+    pub fn has_standing(&self, zone: &str) -> bool {
+        !zone.ends_with('*') && self.zones.contains_key(zone)
+    }
+
+    pub fn has_patterns(&self) -> bool {
+        self.zones.keys().any(|name| name.ends_with('*'))
+    }
+
+    /// The longest pattern that makes this a zone on demand, without its `*`.
+    pub fn pattern_of(&self, zone: &str) -> Option<(&str, &Zone)> {
+        let patterns = (self.zones.iter()).filter_map(|(name, rules)| Some((name.strip_suffix('*')?, rules)));
+        let fitting = patterns.filter(|(prefix, _)| zone.len() > prefix.len() && zone.starts_with(prefix));
+        let longest = fitting.max_by_key(|(prefix, _)| prefix.len());
+        longest.filter(|_| is_zone_name(zone) && !self.has_standing(zone))
     }
 
     /// The zones that share a pair with this one.
@@ -120,7 +146,7 @@ impl World {
             _ => None,
         };
         let beside = self.neighbours.iter().filter_map(beside);
-        let zones: BTreeSet<String> = beside.filter(|other| self.zones.contains_key(other)).collect();
+        let zones: BTreeSet<String> = beside.filter(|other| self.has_standing(other)).collect();
         zones.into_iter().collect()
     }
 
@@ -131,31 +157,49 @@ impl World {
     }
 }
 
-/// A zone: a match that should always exist.
+/// Whether a zone on demand may have this name.
+fn is_zone_name(name: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-_".contains(&byte);
+    (1..=64).contains(&name.len()) && name.bytes().all(is_allowed)
+}
+
+/// A zone: a match that should always exist, or a pattern for those that exist while they are used.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Zone {
     pub module: String,
     /// The parameters that the match is created with, as JSON. Null if none are set.
     pub params: serde_json::Value,
+    /// Only for a pattern.
+    pub max: Option<u32>,
+    pub empty_after: Option<Duration>,
+}
+
+impl Zone {
+    /// How many zones of a pattern may exist at once, unless it says otherwise.
+    pub const DEFAULT_MAX: u32 = 100;
 }
 
 impl Setting for Zone {
+    const MAY_BE_PATTERN: bool = true;
+
     fn read(raw: Raw, at: &str, faults: &mut Faults) -> Option<Self> {
         if !matches!(raw.node, Node::Table(_)) {
             let module = String::read(raw, at, faults)?;
             return Some(Self {
                 module,
-                params: serde_json::Value::Null,
+                ..Self::default()
             });
         }
         let source = raw.source.clone();
         let mut module = None;
-        let mut params = serde_json::Value::Null;
+        let mut zone = Self::default();
         for (key, raw) in table_of(raw, at, faults)? {
             let path = child(at, &key);
             match key.as_str() {
                 "module" => module = Some(String::read(raw, &path, faults)?),
-                "params" => params = json(raw),
+                "params" => zone.params = json(raw),
+                "max" => zone.max = Some(u32::read(raw, &path, faults)?),
+                "empty_after" => zone.empty_after = Some(Duration::read(raw, &path, faults)?),
                 _ => faults.unknown(&raw.source, &path),
             }
         }
@@ -164,7 +208,7 @@ impl Setting for Zone {
         }
         Some(Self {
             module: module?,
-            params,
+            ..zone
         })
     }
 
@@ -175,6 +219,9 @@ impl Setting for Zone {
         if let Ok(params) = toml::Value::try_from(&self.params) {
             table.insert("params".into(), params);
         }
+        for (key, value) in [("max", self.max.show()), ("empty_after", self.empty_after.show())] {
+            table.extend(value.map(|value| (key.to_owned(), value)));
+        }
         Some(table.into())
     }
 
@@ -183,6 +230,14 @@ impl Setting for Zone {
             ("", doc),
             ("module", "The zone's module."),
             ("params", "What its match is started with."),
+            (
+                "max",
+                "For a pattern: how many of its zones may exist at once. Without it 100.",
+            ),
+            (
+                "empty_after",
+                "For a pattern: how long one of its zones stays empty before it ends. Without it `matches.empty_after`.",
+            ),
         ] {
             let path = if key.is_empty() { at.to_owned() } else { child(at, key) };
             let doc = doc.to_owned();

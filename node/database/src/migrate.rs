@@ -31,7 +31,7 @@ use super::StoreError;
 use super::sql::{Database, Row, Sql, Transaction, args, transact};
 
 /// The number of this build, which is compared with `min_build` in the database. It rises with every release that adds a migration.
-pub const BUILD: u64 = 11;
+pub const BUILD: u64 = 12;
 
 /// One migration. Its number is its position in the list, counted from 1.
 pub struct Migration {
@@ -182,6 +182,10 @@ pub const MIGRATIONS: &[Migration] = &[
     Migration {
         sql: migration!("0033_neighbours"),
         // The build of 0.4.0.
+        min_build: 10,
+    },
+    Migration {
+        sql: migration!("0034_worlds"),
         min_build: 10,
     },
 ];

@@ -258,6 +258,16 @@ impl Executor {
         self.control(match_id, ControlCommand::Saved { epoch, written });
     }
 
+    /// The store has answered a write of a zone, see [`Room::written`](crate::room::Room::written).
+    pub fn zone_written(&self, match_id: MatchId, epoch: u64, lost: Option<Vec<PlayerId>>) {
+        self.control(match_id, ControlCommand::LedgerWritten { epoch, lost });
+    }
+
+    /// Has all zones follow the settings of their worlds. One that is being moved or upgraded misses this.
+    pub fn follow_worlds(&self, rules: crate::room::WorldRules) {
+        self.send_all(EachMatch::Worlds(Arc::new(rules)));
+    }
+
     /// Has every saved match saved again, because the database has lost writes.
     pub fn doubt_saves(&self) {
         self.send_all(EachMatch::DoubtSaves);

@@ -344,12 +344,14 @@ impl Primary {
             | RoomEffect::Arrived { .. }
             | RoomEffect::Seated { .. }
             | RoomEffect::Reserved(_)
+            | RoomEffect::Ledger(_)
             | RoomEffect::Over(_) => true,
             // A match that continues from a save is a new incarnation, whatever the save includes. The last one is the result.
             RoomEffect::Save(_) => room.match_end().is_some(),
             RoomEffect::SaveImage(_) | RoomEffect::SaveBeside(_) => false,
             RoomEffect::Find { .. } | RoomEffect::Log { .. } | RoomEffect::Failure(_) | RoomEffect::Keep(_) => false,
             RoomEffect::LogFor(_) | RoomEffect::Trouble(_) | RoomEffect::RollBack => false,
+            RoomEffect::Summon { .. } | RoomEffect::GiveUp => false,
         }));
     }
 
@@ -513,7 +515,11 @@ impl Primary {
         }
         // The snapshot of a match that is over has its last events as records, which were made for no older release.
         let is_too_old = |node| io.release_of(node) < room.oldest_release().min(KNOWS_ALL_RECORDS);
-        if matches!(&found, Some(BackupChoice::Node(node)) if room.match_end().is_some() && is_too_old(node)) {
+        let is_unfit = |node| match room.game().part().is_consistent() {
+            true => io.release_of(node) < Release::CURRENT,
+            false => room.match_end().is_some() && is_too_old(node),
+        };
+        if matches!(&found, Some(BackupChoice::Node(node)) if is_unfit(node)) {
             found = Some(BackupChoice::Nobody);
         }
         match found {

@@ -12,6 +12,7 @@
 //! | `apply` | one event and all its results, up to the end of the match |
 //! | `gateways` | the messages of gateways: joins, inputs, broken connections |
 //! | `post` | mail and transfers, in both directions |
+//! | `zone` | what only a zone has: places, and the writes that its outputs wait for |
 //! | `schedule` | what is due when: timers, ticks, deadlines, saves |
 //! | `resume` | continuing elsewhere, later or under another version |
 
@@ -28,6 +29,7 @@ mod effect;
 mod gateways;
 mod grace;
 mod inputs;
+mod ledger;
 mod lifecycle;
 mod log;
 mod mail;
@@ -41,6 +43,8 @@ mod streams;
 mod tick_pace;
 mod transfers;
 mod upgrade_watch;
+mod waiting;
+mod zone;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -65,7 +69,7 @@ use self::admission::{Admissions, failed_to_start, is_starting};
 pub(crate) use self::apply::COST_FREE;
 use self::audience::Audience;
 use self::blame::Blame;
-pub use self::config::{BackupRule, Kin, Resumption, RoomConfig};
+pub use self::config::{BackupRule, Kin, Resumption, RoomConfig, WorldRules, ZoneRules};
 pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
 use self::copying::Copying;
 pub(crate) use self::copying::KNOWS_ALL_RECORDS;
@@ -73,6 +77,7 @@ pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedImage, SavedState}
 use self::grace::Grace;
 use self::inputs::Inputs;
 pub use self::inputs::{INPUT_DROPPED, INPUT_SLOWED};
+pub use self::ledger::{JournalWrite, LedgerWrite};
 use self::lifecycle::Lifecycle;
 pub(crate) use self::lifecycle::is_commit;
 pub use self::lifecycle::{NOT_PARKED, PARKED_TOO_LONG};
@@ -87,6 +92,8 @@ use self::streams::Streams;
 use self::tick_pace::TickPace;
 use self::transfers::Transfers;
 use self::upgrade_watch::UpgradeWatch;
+use self::waiting::Waiting;
+use self::zone::{ABANDON, Zone};
 use super::last_views::EndedMatch;
 
 /// The reason with which a player is removed who gives up the ticket that the match was formed with. Most of them were
@@ -144,6 +151,8 @@ pub struct Room {
     tick_pace: TickPace,
     mail: Mailbox,
     transfers: Transfers,
+    waiting: Waiting,
+    zone: Option<Box<Zone>>,
     saving: Saving,
     copying: Copying,
     audience: Audience,
@@ -174,6 +183,8 @@ impl Room {
             tick_pace: TickPace::default(),
             mail: Mailbox::default(),
             transfers: Transfers::default(),
+            waiting: Waiting::default(),
+            zone: config.kin.world.is_some().then(Box::default),
             saving: Saving::new(game.part(), &config, 0),
             copying: Copying::new(),
             audience: Audience::default(),
@@ -318,6 +329,7 @@ impl Room {
             return;
         }
         let resumption = self.life.open(now_ms);
+        self.renew_ledger(self.game.part().is_consistent() || resumption != Some(Resumption::Restored));
         if self.life.is_over() {
             if resumption.is_some() {
                 // Its last writes and mail may not have left the previous owner. The match logic is not called any more.
@@ -411,8 +423,12 @@ impl Room {
         }
     }
 
-    /// Takes a player's seat away, or the reservation for one. Returns whether there was either.
+    /// Takes a player's seat away, or the reservation for one. Returns whether there was either. With the reason `abandon`, a zone
+    /// gives up the player's `leave` that keeps trapping.
     pub fn kick(&mut self, now_ms: u64, player: PlayerId, reason: &str, out: &mut Vec<RoomEffect>) -> bool {
+        if reason.trim().eq_ignore_ascii_case(ABANDON) && self.abandon_leave(now_ms, player, out) {
+            return true;
+        }
         if !self.life.is_running() {
             return false;
         }

@@ -1,8 +1,10 @@
 //! Writes saved states into the store, in groups, in the order in which they come. No match waits for it. A state that
-//! could not be written is followed by a newer one. Images are written by `images`, and the time between saves by `run_time`.
+//! could not be written is followed by a newer one. Images are written by `images`, the ledgers of zones by `zones`,
+//! and the time between saves by `run_time`.
 
 mod images;
 mod run_time;
+pub mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,6 +17,7 @@ use rookery_store::{Save, StoreError};
 use tokio::sync::{Notify, mpsc, watch};
 
 use super::executor::{Executor, ImageToSave};
+use super::room::LedgerWrite;
 
 /// States that wait. A match has only one save in progress. When the queue is full a state is refused, and the match is
 /// saved again an interval later.
@@ -29,6 +32,8 @@ const GROUP_BYTES_MAX: usize = 1 << 20;
 pub struct Saver {
     states: mpsc::Sender<Queued>,
     images: mpsc::Sender<ImageToSave>,
+    /// Bounded by the zones, each of which has one write at a time.
+    zones: mpsc::UnboundedSender<zones::Queued>,
     progress: Arc<Progress>,
 }
 
@@ -53,6 +58,7 @@ struct Queued {
 pub struct Waiting {
     states: mpsc::Receiver<Queued>,
     images: mpsc::Receiver<ImageToSave>,
+    zones: mpsc::UnboundedReceiver<zones::Queued>,
     progress: Arc<Progress>,
 }
 
@@ -60,16 +66,19 @@ impl Saver {
     pub fn new() -> (Self, Waiting) {
         let (states, queued_states) = mpsc::channel(WAITING_MAX);
         let (images, queued_images) = mpsc::channel(WAITING_MAX);
+        let (zones, queued_zones) = mpsc::unbounded_channel();
         let progress = Arc::new(Progress::default());
         let waiting = Waiting {
             states: queued_states,
             images: queued_images,
+            zones: queued_zones,
             progress: Arc::clone(&progress),
         };
         (
             Self {
                 states,
                 images,
+                zones,
                 progress,
             },
             waiting,
@@ -95,6 +104,14 @@ impl Saver {
     /// Queues an image; false if too many wait.
     pub fn save_image(&self, image: ImageToSave) -> bool {
         self.queue(&self.images, image)
+    }
+
+    /// Queues a write of a zone.
+    pub fn write_zone(&self, match_id: MatchId, epoch: u64, write: Arc<LedgerWrite>) {
+        self.progress.waiting.fetch_add(1, Ordering::AcqRel);
+        if self.zones.send((match_id, epoch, write)).is_err() {
+            self.progress.settle(1);
+        }
     }
 
     /// Keeps the store's idea of the matches' time current until a saved timer is due.
@@ -153,6 +170,7 @@ pub async fn run(
     tokio::select! {
         () = write_states(&writer, waiting.states, &waiting.progress) => {}
         () = images::run(&writer, waiting.images, &waiting.progress) => {}
+        () = zones::run(&writer, waiting.zones, &waiting.progress) => {}
         () = run_time::run(&writer, &waiting.progress) => {}
     }
 }

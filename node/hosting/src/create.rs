@@ -336,7 +336,7 @@ impl Matches {
     }
 
     /// The less loaded of two random ready nodes, of this node's region if one there has room.
-    fn place(&self) -> NodeLife {
+    pub(crate) fn place(&self) -> NodeLife {
         self.place_in(self.member.region().as_slice())
     }
 

@@ -10,7 +10,7 @@ use rookery_runtime::wasm::Manifest;
 use serde::{Deserialize, Serialize};
 
 /// The gates that a node calls.
-const GATES: [&str; 7] = ["signIn", "name", "chat", "ticket", "join", "watch", "replay"];
+const GATES: [&str; 8] = ["signIn", "name", "chat", "ticket", "join", "enter", "watch", "replay"];
 
 const NAME_LEN_MAX: usize = 64;
 

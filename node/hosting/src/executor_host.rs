@@ -16,7 +16,7 @@ use rookery_executor::executor::{Callbacks, EffectOf, ImageToSave, Taped};
 use rookery_executor::lanes::Lanes;
 use rookery_executor::log_limit::one_line;
 use rookery_executor::primary::PrimaryIo;
-use rookery_executor::room::MatchEnd;
+use rookery_executor::room::{LedgerWrite, MatchEnd};
 use rookery_executor::saver::Saver;
 use rookery_protocol::client::LastCommits;
 use rookery_protocol::peer::{Down, MailMessage, MailWord, MatchFailure, Receipt};
@@ -178,6 +178,14 @@ impl Callbacks for ExecutorHost {
 
     fn find_match(&self, sender: MatchId, name: String) {
         self.parts.mail.find(sender, name);
+    }
+
+    fn summon_zone(&self, sender: MatchId, name: String) {
+        self.parts.mail.summon(sender, name);
+    }
+
+    fn write_zone(&self, match_id: MatchId, epoch: u64, write: Arc<LedgerWrite>) {
+        self.parts.saver.write_zone(match_id, epoch, write);
     }
 
     fn send_mail(&self, message: MailMessage) -> bool {
@@ -430,11 +438,11 @@ async fn write_end(context: &NodeContext, records: &Records, logs: &Logs, end: E
         commits::note(context.metrics(), logs, match_id, committed);
     };
     let (has_commits, mut unread) = (!last.is_empty(), None);
-    let read = |EffectOf { module, effect, .. }: &EffectOf| {
+    let read = |EffectOf { module, id, effect, .. }: &EffectOf| {
         let Effect::Backend { json, at_ms, .. } = effect else {
             return None;
         };
-        let commit = commits::read(context.config(), (match_id, module), json, *at_ms);
+        let commit = commits::read(context.config(), (match_id, module), *id, json, *at_ms);
         let refuse = |why: Rejection| {
             unread = Some(why.error.clone());
             note(&Committed::Refused(why));

@@ -34,3 +34,4 @@ pub mod start_record;
 pub mod takeover;
 mod under_way;
 pub mod upgrading;
+pub mod zones;

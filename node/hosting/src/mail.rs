@@ -16,9 +16,10 @@ use rookery_cluster::retry;
 use rookery_config::Service;
 use rookery_executor::room::Absence;
 use rookery_gossip::SendError;
-use rookery_protocol::peer::{self, MailMessage, MailWord};
+use rookery_protocol::error::ErrorCode;
+use rookery_protocol::peer::{self, MailMessage, MailWord, Receipt};
 use rookery_protocol::{MatchId, NodeLife};
-use rookery_store::MatchStatus;
+use rookery_store::{MatchKind, MatchRow, MatchStatus, StoreError};
 
 use crate::locate::{Located, Owner};
 use crate::matches::Matches;
@@ -29,6 +30,9 @@ const ROUTES_MAX: usize = 65_536;
 
 /// Matches that are looked up at the same time. A message whose target is not looked up is resent a second later.
 const SEARCHES_MAX: usize = 1_024;
+
+/// The pause after which a zone on demand is tried again, while the store or its node does not answer.
+const SUMMON_AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 /// Routes mail between matches, and players who are transferred.
 pub struct MailRouter {
@@ -91,9 +95,31 @@ impl MailRouter {
                     Err(Absence::Gone)
                 }
             };
-            if found.is_err() {
+            let is_on_demand = || {
+                matches
+                    .world_rules()
+                    .of(&name)
+                    .is_some_and(|rules| rules.empty_after_ms.is_some())
+            };
+            if found.is_err() && !is_on_demand() {
                 matches.context.metrics().mail_undeliverable.inc();
             }
+            matches.executor.found(sender, name, found);
+        });
+    }
+
+    /// Finds the zone that a transfer names, and makes it if it is one on demand.
+    pub fn summon(&self, sender: MatchId, name: String) {
+        let matches = Arc::clone(&self.matches);
+        self.spawn(async move {
+            let found = loop {
+                match matches.summon_zone(&name).await.map_err(|refusal| refusal.code) {
+                    Ok(found) => break found.ok_or(Absence::Gone),
+                    Err(ErrorCode::Unavailable) => tokio::time::sleep(SUMMON_AGAIN_AFTER).await,
+                    Err(ErrorCode::MatchTooMany) => break Err(Absence::TooManyZones),
+                    Err(_) => break Err(Absence::NotStarted),
+                }
+            };
             matches.executor.found(sender, name, found);
         });
     }
@@ -169,7 +195,9 @@ impl MailRouter {
                 self.matches.executor.mail_not_received(sender, number);
                 let mut routes = self.routes();
                 // Messages go to a name, so the answer may come from a later life than the route names.
-                if routes.get(&match_id).is_some_and(|owner| owner.node.name == from.name) {
+                // Mail for a match of this node has no route.
+                let is_local = from == self.matches.context.local();
+                if is_local || routes.get(&match_id).is_some_and(|owner| owner.node.name == from.name) {
                     let stale = routes.remove(&match_id);
                     drop(routes);
                     self.search(sender, match_id, stale);
@@ -218,6 +246,36 @@ impl MailRouter {
         }
     }
 
+    /// What a zone that is over has received from each sender.
+    async fn last_receipts(&self, zone: MatchId) -> Result<Option<Vec<Receipt>>, StoreError> {
+        let stored = self.matches.context.store().read_last_receipts(zone).await?;
+        Ok(stored.and_then(|bytes| peer::decode(&bytes).ok()))
+    }
+
+    /// Answers senders for a zone that is over, as it would have.
+    fn hand_out(&self, zone: &MatchRow, receipts: Vec<Receipt>, senders: impl IntoIterator<Item = MatchId>) {
+        for sender in senders {
+            let none = || Receipt {
+                from: zone.id,
+                to: sender,
+                last: 0,
+                refused: Vec::new(),
+                reasons: Vec::new(),
+                is_over: true,
+                epoch: zone.configuration.epoch,
+            };
+            let receipt = receipts
+                .iter()
+                .find(|receipt| receipt.to == sender)
+                .cloned()
+                .unwrap_or_else(none);
+            // If the inbox is full, the sender's next mail leads here again.
+            self.matches
+                .executor
+                .receipt(self.matches.context.local().clone(), receipt);
+        }
+    }
+
     async fn look_up(&self, to: MatchId, stale: Option<u64>) {
         let found = self.matches.locate(to, stale).await;
         let senders = self.searches().ended(self.matches.context.now_ms(), to);
@@ -232,6 +290,11 @@ impl MailRouter {
             }
             // The match is about to run: the message is resent in a second.
             Ok(Located::Stored(row)) if row.status.is_live() => return,
+            Ok(Located::Stored(row)) if row.kind == MatchKind::Zone => match self.last_receipts(to).await {
+                Ok(Some(receipts)) => return self.hand_out(&row, receipts, senders),
+                Ok(None) => true,
+                Err(_) => return,
+            },
             Ok(Located::Stored(_) | Located::Nowhere) => true,
             Err(error) => {
                 tracing::debug!(%to, error = &error as &dyn std::error::Error, "mail waits for the store");

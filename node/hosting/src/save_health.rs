@@ -1,4 +1,4 @@
-//! Which matches of this node are not being saved, or only as images, for `rookery status`.
+//! Which matches of this node are not being saved, are saved only as images, or have something that waits, for `rookery status`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,6 +20,11 @@ impl Matches {
     /// The matches of which images are stored in place of states, by module.
     pub fn saved_as_images(&self) -> Vec<AffectedMatches> {
         self.affected(|health| health.as_images.as_ref())
+    }
+
+    /// The matches whose mail, transfers or leaves have waited for long, by module.
+    pub fn waiting(&self) -> Vec<AffectedMatches> {
+        self.affected(|health| health.waiting.as_ref())
     }
 
     fn affected(&self, why: fn(&SaveHealth) -> Option<&Arc<str>>) -> Vec<AffectedMatches> {

@@ -1,4 +1,4 @@
-//! Starting a match whose row names this node as the owner: from the row, or from a stored image or a saved state if
+//! Starting a match whose row names this node as the owner: from the row, or from a journal, a stored image or a saved state if
 //! the match was running before.
 //!
 //! A match sends nothing before its row says `running`. If the store does not answer in time whether it does, the
@@ -6,6 +6,7 @@
 //! could say that it runs here, and nobody would find it.
 
 mod from_image;
+mod from_journal;
 mod tries;
 
 use std::sync::Arc;
@@ -244,6 +245,9 @@ impl Matches {
 
     /// Puts the match on its thread. Returns when the state was saved from which it resumes.
     pub(super) async fn create_room(self: &Arc<Self>, row: &MatchRow) -> Result<Option<u64>, Refusal> {
+        if row.kind == MatchKind::Zone && row.incarnation > 0 && Box::pin(self.restore_journal(row)).await? {
+            return Ok(None);
+        }
         let purpose = match row.incarnation {
             0 => Purpose::NewMatch,
             _ => Purpose::RunningMatch,
@@ -291,6 +295,13 @@ impl Matches {
         let mut start = start_record::record(row, module.manifest())?;
         // The row may be much older: a match waits until its module is compiled or signed.
         start.unix_start_ms = self.context.unix_ms();
+        start.is_consistent = self.zone_rules(row).is_consistent;
+        if start.is_consistent
+            && let Err(why) = module.captures()
+        {
+            let message = format!("a zone of a consistent world needs a module whose memory can be captured: {why}");
+            return Err(Refusal::new(ErrorCode::ModuleInvalid, message));
+        }
         self.put_on_thread(row, module, Origin::Start(Box::new(start))).await
     }
 
@@ -350,7 +361,7 @@ impl Matches {
             },
             empty_after_ms: match row.kind {
                 MatchKind::Match => Some(rules.empty_after.as_millis() as u64),
-                MatchKind::Zone => None,
+                MatchKind::Zone => self.zone_rules(row).empty_after_ms,
             },
             empty_max_ms: rules.empty_max.as_millis() as u64,
             spectators_max: rules.spectators_max,

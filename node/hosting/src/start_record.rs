@@ -3,7 +3,7 @@
 
 use rookery_config::Config;
 use rookery_protocol::error::{ErrorCode, Refusal};
-use rookery_runtime::matches::part::{Invitee, StartRecord};
+use rookery_runtime::matches::part::{Invitee, StartRecord, seed_of};
 use rookery_runtime::wasm::{Durability, Limits, Manifest};
 use rookery_store::{self as store, Configuration, MatchRow, NewMatch};
 
@@ -118,11 +118,12 @@ pub fn record(row: &MatchRow, manifest: &Manifest) -> Result<StartRecord, Refusa
         listed: manifest.listed,
         name: row.name.clone(),
         params: row.params.clone(),
-        seed: row.seed,
+        seed: seed_of(row.seed, row.incarnation as u32),
         limits,
         invited,
         unix_start_ms: row.created_at_ms,
         incarnation: row.incarnation as u32,
         is_locked,
+        is_consistent: false,
     })
 }

@@ -239,15 +239,15 @@ fn summary(node: &Receivers) -> NodeSummary {
         ends_overdue: Some(node.context.metrics().ends_overdue.get() as u64).filter(|count| *count > 0),
         unsaved: Vec::new(),
         saved_as_images: Vec::new(),
+        waiting: Vec::new(),
     };
     // Consoles ask every two seconds, and one pass over the matches usually shows that there is nothing to report.
-    let is_troubled = |listing: &Listing| {
-        listing.lacks_backup || listing.saves.unsaved.is_some() || listing.saves.as_images.is_some()
-    };
+    let is_troubled = |listing: &Listing| listing.lacks_backup || listing.saves != Default::default();
     if node.matches.executor().count(is_troubled) > 0 {
         summary.without_backup = Some(node.matches.without_backup() as u64);
         summary.unsaved = node.matches.unsaved();
         summary.saved_as_images = node.matches.saved_as_images();
+        summary.waiting = node.matches.waiting();
     }
     summary
 }

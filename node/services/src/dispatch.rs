@@ -16,8 +16,9 @@ use rookery_protocol::peer::Down;
 use rookery_protocol::peer::admission::GateVerdict;
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 use rookery_session::Session;
+use rookery_session::link::SeatRequest;
 use rookery_session::listener::{GateQuestion, Listener};
-use rookery_session::services::{GateAnswer, SessionServices};
+use rookery_session::services::{Entering, GateAnswer, SessionServices};
 use rookery_watching::Watching;
 
 use super::chat::Chat;
@@ -104,6 +105,11 @@ impl SessionServices for Services {
         self.watching.session_closed(session);
     }
 
+    fn enter_zone(&self, request: SeatRequest<Session>, match_id: MatchId, zone: String) -> Entering {
+        let (worlds, backend) = (Arc::clone(&self.worlds), Arc::clone(&self.backend));
+        Box::pin(async move { worlds.enter_zone(&backend, request, match_id, &zone).await })
+    }
+
     fn gate_join(&self, session: Arc<Session>, question: GateQuestion) -> GateAnswer {
         let (backend, matchmaker) = (Arc::clone(&self.backend), Arc::clone(&self.matchmaker));
         let (match_id, role) = (question.join.match_id, question.role);
@@ -170,8 +176,8 @@ impl SessionServices for Services {
                 session.run_in_background(id, |_, session| service.request(session, id, request));
             }
             Request::World(request) => {
-                let service = Arc::clone(&self.worlds);
-                session.run_in_background(id, |_, session| service.request(session, id, request));
+                let (service, backend) = (Arc::clone(&self.worlds), Arc::clone(&self.backend));
+                session.run_in_background(id, |_, session| service.request(backend, session, id, request));
             }
             Request::Function(request) => {
                 session.run_in_background(id, |_, session| self.backend.serve_function(&session, request));

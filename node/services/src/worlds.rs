@@ -1,5 +1,5 @@
 //! Worlds: configured sets of zones that should always run, and how players enter them. A zone is a match of kind `zone` with the name
-//! `<world>/<zone>`. A client that knows that name, or the match's id, may join it like any other match.
+//! `<world>/<zone>`. A client that knows that name, or the match's id, may join it. Every way to a new seat leads through `entry`.
 //!
 //! Every node answers for all worlds in the game's settings, from the zones' rows and the answers of their owners (`overview`*). An answer is
 //! at most [`CACHED_FOR`] old. The leader places missing zones and moves zones between nodes (`placement`*, `task`). It goes by its own
@@ -8,6 +8,7 @@
 //! Not here: the zones of a dead node, which continue elsewhere from their
 //! saved state like every stored match; and transfers of players between zones.
 
+mod entry;
 pub mod overview;
 pub mod placement;
 mod region;
@@ -19,6 +20,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use rookery_backend::Backend;
 use rookery_base::share::{Lane, in_lane};
 use rookery_boxed::boxed;
 use rookery_cluster::channels::MODULES_GROUP;
@@ -30,13 +32,11 @@ use rookery_config::GameSettings;
 use rookery_gossip::MemberState;
 use rookery_hosting::matches::Matches;
 use rookery_hosting::modules::unavailable;
-use rookery_protocol::client::{JoinRole, Payload, ServerMessage, WorldMessage, WorldRequest, WorldState, ZoneState};
+use rookery_protocol::client::{ServerMessage, WorldMessage, WorldRequest, WorldState, ZoneState};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest, ZoneHere, ZonesHere};
 use rookery_protocol::{MatchId, NodeLife, NodeName, PlayerId};
 use rookery_session::Session;
-use rookery_session::link::{JoinOptions, SeatRequest};
-use rookery_session::listener::Listener;
 use rookery_store::ZoneRow;
 use tokio::sync::Notify;
 
@@ -121,6 +121,7 @@ impl Worlds {
     /// The refusal that the client gets.
     pub async fn request(
         self: Arc<Self>,
+        backend: Arc<Backend>,
         session: Arc<Session>,
         id: Option<i64>,
         request: WorldRequest,
@@ -131,80 +132,11 @@ impl Worlds {
                 Ok(Some(ServerMessage::World(WorldMessage::Listed { worlds })))
             }
             WorldRequest::Enter { world, zone, ctx } => {
-                self.enter(session, id, &world, zone, ctx).await?;
+                self.enter(&backend, (session, id), (&world, zone.as_deref()), ctx)
+                    .await?;
                 Ok(None)
             }
         }
-    }
-
-    /// Joins a player to a zone: the named one, or the one in which the player has a seat already, or the world's entry.
-    async fn enter(
-        &self,
-        session: Arc<Session>,
-        id: Option<i64>,
-        world: &str,
-        zone: Option<String>,
-        ctx: Payload,
-    ) -> Result<(), Refusal> {
-        let is_known = (self.context.game_settings().worlds.get(world))
-            .is_some_and(|rules| zone.as_ref().is_none_or(|zone| rules.zones.contains_key(zone)));
-        if !is_known && !self.context.catch_up_game_settings().await {
-            return Err(Refusal::new(ErrorCode::Unavailable, "the worlds cannot be read now"));
-        }
-        let settings = self.context.game_settings();
-        let Some(rules) = settings.worlds.get(world) else {
-            return Err(Refusal::new(
-                ErrorCode::WorldNotFound,
-                format!("there is no world {world}"),
-            ));
-        };
-        if let Some(zone) = &zone
-            && !rules.zones.contains_key(zone)
-        {
-            let message = format!("world {world} has no zone {zone}");
-            return Err(Refusal::new(ErrorCode::WorldNotFound, message));
-        }
-        let overview = self.open(world).await?;
-        let seated = self.seats_of(&overview, session.player()).await;
-        let present_zone = overview
-            .zones
-            .iter()
-            .find(|zone| zone.match_id().is_some_and(|match_id| seated.contains(&match_id)));
-        let zone = match (zone, present_zone) {
-            (Some(zone), Some(other)) if other.zone != zone => {
-                let message = format!("the player is in zone {} of this world; leave it first", other.zone);
-                let refusal = Refusal::new(ErrorCode::MatchTooMany, message).with("zone", other.zone.clone());
-                return Err(match other.match_id() {
-                    Some(match_id) => refusal.with("match", match_id.to_string()),
-                    None => refusal,
-                });
-            }
-            (Some(zone), Some(_) | None) => zone,
-            (None, Some(other)) => other.zone.clone(),
-            (None, None) => rules.entry_zone().unwrap_or_default().to_owned(),
-        };
-        let chosen = overview.zones.iter().find(|found| found.zone == zone);
-        if let Some(why) = chosen.and_then(|found| found.why.as_ref()) {
-            return Err(not_online(world, &format!("zone {zone}: {why}")));
-        }
-        let Some(match_id) = chosen.and_then(|found| found.match_id()) else {
-            return Err(not_online(world, "the zone is not there"));
-        };
-        let hub = Arc::clone(session.hub());
-        let ask = SeatRequest {
-            session,
-            id,
-            options: JoinOptions {
-                role: JoinRole::Player,
-                ctx: ctx.into(),
-                moved_from: None,
-                returning: None,
-                password: None,
-                via: None,
-            },
-            reply: None,
-        };
-        hub.join(&match_id.to_string(), ask).await
     }
 
     /// The state of a world that may be entered. If the cached state forbids that, it is read again. Zones that a release has just
@@ -240,18 +172,6 @@ impl Worlds {
             wanted.settings = settings;
         }
         wanted.clone()
-    }
-
-    /// The zones of a world in which a player has a seat, from any session.
-    async fn seats_of(&self, world: &WorldOverview, player: PlayerId) -> BTreeSet<MatchId> {
-        let rows = world
-            .zones
-            .iter()
-            .filter_map(|zone| zone.row.clone())
-            .collect::<Vec<_>>();
-        let answers = self.ask_owners(&rows, Some(player)).await;
-        let zones = answers.into_values().flatten().flat_map(|here| here.zones);
-        zones.filter(|zone| zone.seated).map(|zone| zone.target).collect()
     }
 
     /// The worlds for operators.
@@ -376,7 +296,7 @@ impl Worlds {
         let worlds = &settings.worlds;
         let modules: BTreeSet<&String> = worlds
             .values()
-            .flat_map(|world| world.zones.values().map(|zone| &zone.module))
+            .flat_map(|world| world.standing_zones().map(|(_, zone)| &zone.module))
             .collect();
         let mut unpublished = BTreeMap::new();
         for module in modules {

@@ -535,6 +535,10 @@ impl Listener for Session {
         self.hub.ask_gate(self, question)
     }
 
+    fn enter_zone(request: SeatRequest<Self>, match_id: MatchId, zone: &str) {
+        Arc::clone(&request.session.hub).enter_zone(request, match_id, zone);
+    }
+
     fn refuse_join(self: &Arc<Self>, match_id: MatchId, id: Option<i64>, refusal: Refusal) {
         self.refuse_join_since(match_id, id, None, refusal);
     }

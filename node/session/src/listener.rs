@@ -8,10 +8,12 @@ use rookery_protocol::client::{Encoding, JoinRole, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::Attachment;
 use rookery_protocol::peer::WirePayload;
-use rookery_protocol::peer::admission::GatedMatch;
+use rookery_protocol::peer::admission::{GatedMatch, needs_place};
 use rookery_protocol::peer::last_view::LastView;
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
 use rookery_state::inputs::InputSchema;
+
+use crate::link::SeatRequest;
 
 /// Where a player was transferred.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -152,6 +154,14 @@ pub trait Listener: Send + Sync + 'static {
     /// Why it is not called.
     fn ask_gate(self: &Arc<Self>, _question: GateQuestion) -> Result<(), Refusal> {
         Err(no_gates())
+    }
+
+    /// Passes a join of the zone with this id and full name to the entry of its world.
+    fn enter_zone(request: SeatRequest<Self>, match_id: MatchId, zone: &str)
+    where
+        Self: Sized,
+    {
+        request.refuse(match_id, needs_place(zone));
     }
 
     /// Refuses a request for a seat.

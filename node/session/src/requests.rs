@@ -82,6 +82,7 @@ impl SessionHandle for Session {
                 password,
             } => {
                 let options = JoinOptions {
+                    place: None,
                     role,
                     ctx: ctx.into(),
                     moved_from: None,

@@ -7,14 +7,18 @@ use std::sync::Arc;
 use rookery_protocol::client::Request;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::Down;
-use rookery_protocol::peer::admission::GateVerdict;
+use rookery_protocol::peer::admission::{GateVerdict, needs_place};
 use rookery_protocol::{MatchId, NodeLife};
 
 use super::Session;
+use super::link::SeatRequest;
 use super::listener::{GateQuestion, no_gates};
 
 /// The verdict of the gate `join` once it has run, or why there is none.
 pub type GateAnswer = Pin<Box<dyn Future<Output = Result<GateVerdict, Refusal>> + Send>>;
+
+/// A join on its way through the entry of a world.
+pub type Entering = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// The services, as sessions see them. No method blocks.
 pub trait SessionServices: Send + Sync + 'static {
@@ -28,6 +32,10 @@ pub trait SessionServices: Send + Sync + 'static {
     /// Calls the gate `join` for a session that asks for a new seat.
     fn gate_join(&self, _session: Arc<Session>, _question: GateQuestion) -> GateAnswer {
         Box::pin(std::future::ready(Err(no_gates())))
+    }
+    /// Seats a session that has asked for the zone with this id and full name, through the entry of its world, or refuses it.
+    fn enter_zone(&self, request: SeatRequest<Session>, match_id: MatchId, zone: String) -> Entering {
+        Box::pin(async move { request.refuse(match_id, needs_place(&zone)) })
     }
     /// A session got a seat in a match.
     fn seated(&self, session: &Session, match_id: MatchId);

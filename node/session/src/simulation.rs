@@ -280,6 +280,7 @@ impl Simulation {
                     ending: Mutex::default(),
                 });
                 let options = JoinOptions {
+                    place: None,
                     role: JoinRole::Player,
                     ctx: WirePayload::Absent,
                     moved_from: None,
@@ -667,6 +668,7 @@ fn a_seat_that_was_given_up_hears_nothing_before_its_reset_although_a_neighbour_
         session: Arc::clone(&clients[0].0),
         id: None,
         options: JoinOptions {
+            place: None,
             role: JoinRole::Player,
             ctx: WirePayload::Absent,
             moved_from: None,

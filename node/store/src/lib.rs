@@ -27,6 +27,7 @@ mod inboxes;
 #[doc(hidden)]
 pub mod internals;
 mod jobs;
+mod journals;
 mod lanes;
 mod leases;
 mod ledger;
@@ -46,6 +47,7 @@ mod pairs;
 mod parked;
 mod parties;
 pub mod personal;
+mod places;
 mod players;
 mod provider_tokens;
 mod pulse;
@@ -97,6 +99,7 @@ pub use self::inboxes::{Inbox, Inboxes, Notify, Unsent};
 pub use self::jobs::{
     JobLane, JobQuery, JobReport, JobRow, JobTarget, JobTurn, JobVerdict, MATCH_ENDED, NewJob, webhook_lane,
 };
+pub use self::journals::{JournalPiece, ZoneWrite};
 pub use self::leases::row::LeaseRow;
 pub use self::ledger::LedgerLine;
 pub use self::links::{HeldCredential, Linking, Unlink, Unlinking, provider_key, split_provider_key};
@@ -117,6 +120,7 @@ pub use self::operations::OPERATIONS;
 pub use self::operators::{OPERATORS_MAX, OperatorAdded, OperatorRow};
 pub use self::parked::{ParkedEntry, ParkedImage, Parking};
 pub use self::parties::{LeftParty, PartyMember, PartyOutcome, PartyRow};
+pub use self::places::{Holder, Place, PlaceChanges, Title};
 pub use self::players::{
     Account, AccountOutcome, CredentialKind, CredentialRow, NewAccount, NewCredential, NewFamily, OnExisting, Player,
     Revocations, Rotation, ShownToken,

@@ -34,12 +34,29 @@ const ZONES: Sql = Sql {
                where m.kind = 'zone' order by m.name",
 };
 
+/// The names from $1 and before $2, by the order of their bytes.
+const NAMED: Sql = Sql {
+    sqlite: "select name, id from matches where kind = 'zone' and ended_at is null and name >= $1 and name < $2",
+    postgres: "select name, id from matches
+               where kind = 'zone' and ended_at is null and name collate \"C\" >= $1 and name collate \"C\" < $2",
+};
+
 #[boxed]
 impl Store {
     /// The live zones among these names.
     pub async fn zones(&self, names: &[&str]) -> Result<Vec<ZoneRow>, StoreError> {
         let rows = self.read("list_zones", &ZONES, args![json!(names).to_string()]).await?;
         rows.iter().map(zone_row).collect()
+    }
+
+    /// The names and ids of the live zones whose names begin like this.
+    pub async fn zones_named(&self, prefix: &str) -> Result<Vec<(String, MatchId)>, StoreError> {
+        let rows = self
+            .read("list_zones", &NAMED, args![prefix, format!("{prefix}\u{7f}")])
+            .await?;
+        rows.iter()
+            .map(|row| Ok((row.get("name")?, row.parse("id")?)))
+            .collect()
     }
 }
 

@@ -23,7 +23,33 @@ pub struct JoinTerms {
     /// The client has taken the join back. Only the owner knows whether that is in time.
     pub is_aborted: bool,
     pub via: Option<Via>,
+    /// None from a gateway of 0.4.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub place: Option<PlaceTicket>,
 }
+
+/// What a gateway knows of its player's place in a world.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PlaceTicket {
+    /// Nothing. A zone gives no new seat for this.
+    Unread,
+    /// The place was free under this version before the gates ran.
+    Free { version: u64 },
+    /// The join needs no place, or it cannot be read now. A consistent zone gives no new seat for this.
+    Waived,
+}
+
+/// A zone's answer to a join that has to pass the entry of its world first. `zone` is its full name.
+pub fn needs_place(zone: &str) -> Refusal {
+    Refusal::new(ErrorCode::Unavailable, "the player's place in the world is not known").with(NEEDS_PLACE, zone)
+}
+
+/// The full name of the zone, if this is its [`needs_place`].
+pub fn zone_that_needs_place(refusal: &Refusal) -> Option<&str> {
+    refusal.details.get(NEEDS_PLACE)?.as_str()
+}
+
+const NEEDS_PLACE: &str = "needs_place";
 
 /// The answer to a join that was taken back in time.
 pub fn aborted() -> Refusal {

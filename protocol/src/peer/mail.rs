@@ -32,6 +32,7 @@ pub struct MailMessage {
     pub from: MatchId,
     #[serde(rename = "t")]
     pub to: MatchId,
+    /// 0 for mail that may be lost, which has no order and gets no receipt.
     #[serde(rename = "n")]
     pub number: u64,
     /// The number of the last message before this one to the same match that is not acknowledged; 0 if there is none. The receiver delivers that one
@@ -100,6 +101,9 @@ pub struct Receipt {
     /// The numbers of those that were refused, or whose player was.
     #[serde(rename = "r", default)]
     pub refused: Vec<u64>,
+    /// Why, for those that have a reason.
+    #[serde(rename = "w", default, skip_serializing_if = "Vec::is_empty")]
+    pub reasons: Vec<(u64, String)>,
     /// The match is over: messages above `last` will not be delivered.
     #[serde(rename = "o", default)]
     pub is_over: bool,

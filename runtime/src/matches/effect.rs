@@ -93,6 +93,9 @@ pub enum Effect {
 /// The first number of the requests that a script awaits. Their promises are not part of what `save` returns.
 pub const FIRST_AWAITED: u32 = 1 << 31;
 
+/// Stands before the target of mail that may be lost. No name begins with U+0000.
+const LOSSY: &str = "\0~";
+
 impl Effect {
     /// The number under which the guest expects an answer; none for effects without an answer.
     pub fn request(&self) -> Option<u32> {
@@ -131,6 +134,14 @@ impl Effect {
             | Self::StorageScan { .. }
             | Self::ContentRead { .. }
             | Self::Backend { .. } => None,
+        }
+    }
+
+    /// The target and the data of mail that may be lost.
+    pub fn as_lossy(&self) -> Option<(&str, &Bytes)> {
+        match self {
+            Self::Tell { target, data, .. } => Some((target.strip_prefix(LOSSY)?, data)),
+            _ => None,
         }
     }
 

@@ -83,6 +83,9 @@ pub enum Event {
     /// A player whose transfer was refused returns and gets the next seat. The match logic cannot refuse.
     Return {
         traveller: TransferredPlayer,
+        /// What `answer` has sent to the seat that they had.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        messages: Vec<Bytes>,
     },
     /// The target match of a mail is known, and the mail gets a number. No guest call.
     Addressed {
@@ -152,7 +155,7 @@ impl Event {
     pub fn joiner(&self) -> Option<(PlayerId, &str, Role)> {
         match self {
             Event::Join { occupant, .. } => Some((occupant.player, &occupant.name, occupant.role)),
-            Event::Arrive { traveller, .. } | Event::Return { traveller } => {
+            Event::Arrive { traveller, .. } | Event::Return { traveller, .. } => {
                 Some((traveller.player, &traveller.name, traveller.role))
             }
             _ => None,
@@ -165,7 +168,7 @@ impl Event {
             Event::Load { state, .. } | Event::Upgrade { state, .. } => state.len(),
             Event::Message { data, .. } | Event::LaggedMessage { data, .. } | Event::Receive { data, .. } => data.len(),
             Event::Join { ctx, .. } => ctx.len(),
-            Event::Arrive { traveller, .. } | Event::Return { traveller } => traveller.ctx.len(),
+            Event::Arrive { traveller, .. } | Event::Return { traveller, .. } => traveller.ctx.len(),
             Event::Answer {
                 outcome: Ok(entries), ..
             } => entries.iter().map(|entry| entry.data.len()).sum(),
@@ -195,6 +198,15 @@ pub struct Amendment {
     /// Mail that the match does not accept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<Stamp>,
+    /// Why, for its sender.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refused_because: Option<String>,
+    /// The zone is consistent from now on.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub becomes_consistent: bool,
+    /// A seat whose `leave` keeps trapping, and is not called again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub abandons: Option<Seat>,
     /// The last failed call was a player's fault, and does not count towards the end of the match.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub excuses_failure: bool,

@@ -73,7 +73,7 @@ fn call_and_input(event: &Event) -> (&'static str, String) {
         }
         Event::Join { seat, ctx, .. } => ("join", format!("seat {seat} {}", excerpt(ctx))),
         Event::Arrive { traveller, .. } => ("join", format!("of a transfer {}", excerpt(&traveller.ctx))),
-        Event::Return { traveller } => ("join", format!("of who comes back {}", excerpt(&traveller.ctx))),
+        Event::Return { traveller, .. } => ("join", format!("of who comes back {}", excerpt(&traveller.ctx))),
         Event::Leave { seat, reason } => ("leave", format!("seat {seat} {}", reason.as_str())),
         Event::Message { seat, n, data } | Event::LaggedMessage { seat, n, data, .. } => {
             ("message", format!("seat {seat} n {n} {}", excerpt(data)))

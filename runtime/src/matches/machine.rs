@@ -9,8 +9,8 @@
 //! The guest's own memory cannot be rolled back, so it is rebuilt by a replay (`undo.rs`). A replay repeats the
 //! recorded decisions: calls that were aborted are skipped, and calls that returned run without a time limit.
 //!
-//! An event goes through `events.rs` (the host's share, then the guest's call; `seating.rs` for events that seat
-//! players) and `commit.rs`. What comes out is in `applied.rs`.
+//! An event goes through `events.rs` (the host's share, then the guest's call; `seating.rs` and `leaving.rs` for
+//! seats) and `commit.rs`. What comes out is in `applied.rs`.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -46,6 +46,7 @@ mod copy;
 mod ending;
 mod events;
 mod insight;
+mod leaving;
 mod seating;
 mod syncing;
 mod taping;
@@ -73,6 +74,8 @@ pub struct Match {
     history: Result<History, Arc<str>>,
     /// Records that were not taken for a copy on another node yet; none if the match is not copied.
     uncopied: Option<Box<Journal>>,
+    /// Records that were not taken for the store yet; none unless the store has all before them.
+    unstored: Option<Box<Journal>>,
     /// None unless the match is recorded whole.
     tape: Option<Box<Tape>>,
 }
@@ -140,6 +143,7 @@ impl Match {
             undo_time: UndoTime::default(),
             history: Err("nothing is kept of this match".into()),
             uncopied: None,
+            unstored: None,
             tape: None,
         })
     }
@@ -268,8 +272,8 @@ impl Match {
         if let Ok(history) = &mut self.history {
             let sum = applied.checksum();
             history.note(&applied.record, sum);
-            if let Some(uncopied) = &mut self.uncopied {
-                uncopied.push(&applied.record, sum.value());
+            for journal in [&mut self.uncopied, &mut self.unstored].into_iter().flatten() {
+                journal.push(&applied.record, sum.value());
             }
             if let Some(tape) = &mut self.tape {
                 tape.note(&applied.record, sum.value());
@@ -381,6 +385,7 @@ impl Match {
         host.call.has_undone_draws = false;
         host.call.host_outputs = 0;
         host.call.host_follow_ups = 0;
+        host.call.leaver = None;
     }
 }
 

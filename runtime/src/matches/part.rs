@@ -28,11 +28,14 @@ use super::seats::{SeatState, Seats};
 use super::timers::Timers;
 use crate::wasm::manifest::TICK_HZ_MAX;
 
+mod departures;
 mod lapsed;
 mod mail;
 mod packed;
 mod start_record;
 
+use self::departures::Departures;
+pub(crate) use self::departures::Leaver;
 pub use self::lapsed::Lapsed;
 pub use self::mail::{FORWARDED_FOR_MS, Forward, Mark, Posted};
 pub use self::start_record::{Invitee, StartRecord};
@@ -167,6 +170,8 @@ pub struct HostPart {
     /// Players who were transferred to another match lately and have not returned.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) forwards: BTreeMap<PlayerId, Forward>,
+    #[serde(default, skip_serializing_if = "Departures::is_empty")]
+    pub(crate) departures: Departures,
     /// The match is to end in this way, as soon as no transfer is under way.
     #[serde(default)]
     pub(crate) finishing: Option<Finishing>,
@@ -218,6 +223,7 @@ impl HostPart {
             posted: BTreeMap::new(),
             mailed: 0,
             forwards: BTreeMap::new(),
+            departures: Departures::default(),
             finishing: None,
             collections: BTreeSet::new(),
             traps: BTreeMap::new(),
@@ -244,11 +250,13 @@ impl HostPart {
     }
 
     /// Continues the match on another node or as a new incarnation. The match's clock was paused meanwhile, so the
-    /// start time is moved for the time of day to be right: `unix_now_ms` is the current time.
+    /// start time is moved for the time of day to be right: `unix_now_ms` is the current time. A new incarnation draws other
+    /// random numbers than the past that was undone, in which they may have become keys of commits.
     pub fn resumed(mut self, incarnation: u32, unix_now_ms: u64) -> HostPart {
         self.start.unix_start_ms = unix_now_ms.saturating_sub(self.now_ms);
         if incarnation != self.start.incarnation {
             self.start.incarnation = incarnation;
+            self.random = Xoshiro256PlusPlus::seed_from_u64(seed_of(self.random.next_u64(), incarnation));
             self.outputs = 0;
             self.ring = Ring::starting_after(self.last_seq());
         }
@@ -510,7 +518,7 @@ impl HostPart {
         &self.outbox
     }
 
-    /// Whether the match is to end and only waits for its transfers.
+    /// Whether the match is to end and only waits for its transfers, or a consistent zone for its leaves.
     pub fn is_finishing(&self) -> bool {
         self.finishing.is_some()
     }
@@ -571,7 +579,8 @@ impl HostPart {
         self.seats.first_unclaimed_seq().unwrap_or(u64::MAX)
     }
 
-    /// Counts an aborted call. Returns true if there were too many within the window, so that the match fails.
+    /// Counts an aborted call. Returns true if there were too many within the window, so that the match fails. A consistent zone
+    /// does not, since what its players have would be lost with it.
     pub(crate) fn note_trap(&mut self, kind: TrapKind) -> bool {
         *self.traps.entry(kind).or_default() += 1;
         let (max, window_ms) = (self.start.limits.traps_max, self.start.limits.traps_window_ms);
@@ -580,7 +589,12 @@ impl HostPart {
             self.traps_at_ms.pop_front();
         }
         self.traps_at_ms.push_back(self.now_ms);
-        self.traps_at_ms.len() >= max as usize
+        let is_too_often = self.traps_at_ms.len() >= max as usize;
+        if is_too_often && self.is_consistent() {
+            self.traps_at_ms.pop_front();
+            return false;
+        }
+        is_too_often
     }
 
     /// The number of aborted calls within the window that ended with the last one.
@@ -678,6 +692,11 @@ impl HostPart {
     pub(crate) fn random_bits(&mut self) -> u64 {
         self.random.next_u64()
     }
+}
+
+/// The seed of an incarnation's random numbers. That of the first is `seed` itself.
+pub fn seed_of(seed: u64, incarnation: u32) -> u64 {
+    seed ^ u64::from(incarnation).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
 /// A seat as clients see it.

@@ -29,6 +29,7 @@ impl StartRecord {
             invited: self.invited,
             incarnation: self.incarnation,
             is_locked: self.is_locked,
+            is_consistent: self.is_consistent,
             ..own
         }
     }

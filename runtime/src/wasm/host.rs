@@ -189,7 +189,9 @@ impl HostState {
     /// their number is limited too: otherwise a guest that repeats each refused request twice would fill the host's
     /// memory.
     fn request(&mut self, effect: Effect) -> wasmtime::Result<()> {
-        if self.outbox_has_room(&effect) {
+        // The budgets of a call bound these, and their player does not come back before they are answered.
+        let is_of_leave = self.call.leaver.is_some() && self.part.is_consistent() && !effect.is_mail();
+        if is_of_leave || self.outbox_has_room(&effect) {
             self.call.effects.push(effect);
             return Ok(());
         }

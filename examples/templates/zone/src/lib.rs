@@ -118,12 +118,12 @@ impl Match for Game {
         Ok(())
     }
 
-    fn leave(&mut self, ctx: &mut Context, seat: Seat, reason: LeaveReason) {
+    fn leave(&mut self, ctx: &mut Context, seat: Seat, _reason: LeaveReason) {
         let Some(person) = self.people.remove(&seat) else {
             return;
         };
-        // Who walks on carries it along; who goes home is remembered.
-        if let (Some(steps), true) = (person.steps, reason != LeaveReason::Transferred) {
+        // Every leave writes, also a transfer. The player's next entry waits for this write, so `join` reads no older value.
+        if let Some(steps) = person.steps {
             let request = self.request(Purpose::Remember);
             ctx.storage_of(&person.player_id, COLLECTION)
                 .write_json(request, KEY, &steps, If::Any);

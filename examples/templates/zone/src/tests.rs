@@ -56,9 +56,13 @@ fn a_walk_hands_the_person_over_with_what_they_carry() {
     let ana = visitor(&mut host, "ana", 41);
     host.message(ana, json!({ "go": "mill" }));
     let requests = host.take_requests();
-    let [Request::Transfer { seat, target, ctx, .. }] = requests.as_slice() else {
+    let transfer = requests
+        .iter()
+        .find(|request| matches!(request, Request::Transfer { .. }));
+    let Some(Request::Transfer { seat, target, ctx, .. }) = transfer else {
         panic!("{requests:?}")
     };
+    assert!(requests.iter().any(|request| matches!(request, Request::Write { .. })));
     assert_eq!(
         (*seat, target.as_str(), &**ctx),
         (ana, "world/mill", &br#"{"steps":42}"#[..])
@@ -125,5 +129,5 @@ fn a_zone_that_was_saved_goes_on() {
     let ana = visitor(&mut host, "ana", 3);
     host.save_and_load().unwrap();
     host.message(ana, json!({ "go": "mill" }));
-    assert_eq!(host.take_requests().len(), 1);
+    assert_eq!(host.take_requests().len(), 2, "the transfer and the write of `leave`");
 }

@@ -166,6 +166,7 @@ async fn commit<O: Operations>(
         Committed::Repeat(Receipt::Data(_) | Receipt::Refused(_)) => (Vec::new(), true),
         Committed::Refused(rejection) => return Err(refusal_of(rejection).into()),
         Committed::Stale(_) => unreachable!("the commit depends on no reads"),
+        Committed::Reused { .. } => unreachable!("the commit is no match's"),
     };
     tracing::info!(namespace, operations, repeat, "an operator has made a commit");
     Ok(Json(CommitView { results, repeat }))

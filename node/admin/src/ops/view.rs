@@ -134,6 +134,9 @@ pub struct NodeView {
     /// Its zones and `stored` matches of which images are stored in place of states.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub saved_as_images: Vec<AffectedMatches>,
+    /// Its matches whose mail, transfers or doors have waited for over 10 s, or whose `leave` keeps failing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waiting: Vec<AffectedMatches>,
     /// Matches that it took over and has no room to run; left out if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub awaiting_room: Option<u64>,

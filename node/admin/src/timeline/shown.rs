@@ -85,7 +85,7 @@ pub(super) fn event_input(event: &Event, start: &StartRecord) -> Value {
         Event::Tick { elapsed_ms } => json!({"elapsed_ms": elapsed_ms}),
         Event::Timer { id } => json!({"timer": id}),
         Event::Receive { sender, data, .. } => json!({"sender": sender::split(sender).0, "data": payload(data)}),
-        Event::Arrive { traveller, .. } | Event::Return { traveller } => travelling(traveller),
+        Event::Arrive { traveller, .. } | Event::Return { traveller, .. } => travelling(traveller),
         Event::Addressed { to, .. } => json!({"to": to}),
         Event::Answer {
             request,

@@ -172,7 +172,7 @@ impl<'a> CallKey<'a> {
         Ok(match self.commit(&commit, None).await? {
             Committed::Repeat(first) => Some(first).filter(|first| commit.receipt.as_ref() != Some(first)),
             // It is refused only for an erased player, of whom nothing commits any more.
-            Committed::Applied(_) | Committed::Stale(_) | Committed::Refused(_) => None,
+            Committed::Applied(_) | Committed::Reused { .. } | Committed::Stale(_) | Committed::Refused(_) => None,
         })
     }
 
@@ -230,7 +230,7 @@ impl Backend {
             commit.ops.clear();
             commit.receipt = Some(Receipt::Refused(serde_json::to_string(why).expect("plain values")));
             match self.commit(&commit).await? {
-                first @ Committed::Repeat(_) => committed = first,
+                first @ (Committed::Repeat(_) | Committed::Reused { .. }) => committed = first,
                 Committed::Applied(_) | Committed::Stale(_) | Committed::Refused(_) => return Ok(committed),
             }
         }

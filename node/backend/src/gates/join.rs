@@ -95,7 +95,7 @@ impl Backend {
 }
 
 /// The client's data as the gate gets it. The owner has checked that it fits the codec.
-fn as_json(data: WirePayload, codec: PayloadCodec) -> Option<JsonText> {
+pub(super) fn as_json(data: WirePayload, codec: PayloadCodec) -> Option<JsonText> {
     let bytes = Payload::from(data).into_bytes(codec).ok()?;
     match codec {
         _ if bytes.is_empty() => None,
@@ -105,7 +105,7 @@ fn as_json(data: WirePayload, codec: PayloadCodec) -> Option<JsonText> {
 }
 
 /// The gate's data as the match gets it.
-fn as_payload(data: Option<&JsonText>, codec: PayloadCodec) -> Result<WirePayload, &'static str> {
+pub(super) fn as_payload(data: Option<&JsonText>, codec: PayloadCodec) -> Result<WirePayload, &'static str> {
     let Some(text) = data.map(|data| Bytes::copy_from_slice(data.as_str().as_bytes())) else {
         return Ok(WirePayload::Absent);
     };

@@ -95,7 +95,7 @@ labels! {
 }
 labels! {
     /// The outcome of a commit.
-    pub CommitOutcome { Applied = "applied", Repeat = "repeat", Stale = "stale", Refused = "refused", }
+    pub CommitOutcome { Applied = "applied", Repeat = "repeat", Reused = "reused", Stale = "stale", Refused = "refused", }
 }
 labels! {
     /// The outcome of a call of the gate `join`.

@@ -244,7 +244,9 @@ impl Leader {
         if effects == u64::from(SWEPT_AT_ONCE) {
             return Ok(true);
         }
-        if store.sweep_images(IMAGES_SWEPT_AT_ONCE).await? == IMAGES_SWEPT_AT_ONCE as usize {
+        if store.sweep_images(IMAGES_SWEPT_AT_ONCE).await? == IMAGES_SWEPT_AT_ONCE as usize
+            || store.sweep_journal().await?
+        {
             return Ok(true);
         }
         let ledger_for_ms = self.context.config().backend.ledger_for.as_millis() as u64;

@@ -16,7 +16,7 @@ use rookery_runtime::wasm::{Image, Module};
 use rookery_store::Save;
 
 use crate::primary::PrimaryIo;
-use crate::room::MatchEnd;
+use crate::room::{LedgerWrite, MatchEnd};
 
 /// Called from executor threads: no method may block.
 pub trait Callbacks: Send + Sync + 'static {
@@ -47,6 +47,12 @@ pub trait Callbacks: Send + Sync + 'static {
     fn keep_time_until(&self, _unix_ms: u64) {}
     /// Looks up the name that a match's mail is addressed to; the result comes by [`Executor::found`](super::Executor::found).
     fn find_match(&self, sender: MatchId, name: String);
+    /// The same for a zone that a transfer names, which is made if it is one on demand.
+    fn summon_zone(&self, sender: MatchId, name: String) {
+        self.find_match(sender, name);
+    }
+    /// Makes a write of a zone; the result comes by [`Executor::zone_written`](super::Executor::zone_written). A zone has one at a time.
+    fn write_zone(&self, _match_id: MatchId, _epoch: u64, _write: Arc<LedgerWrite>) {}
     /// Sends a mail message. False if the target's node is not known yet. If there is no such match,
     /// [`Executor::target_gone`](super::Executor::target_gone) is called.
     fn send_mail(&self, message: MailMessage) -> bool;

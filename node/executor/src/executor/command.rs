@@ -15,7 +15,7 @@ use super::new_match::NewMatch;
 use super::worker::owned::Parcel;
 use crate::primary::OwnerInput;
 use crate::rollback::{Rollback, RollbackPlan};
-use crate::room::{Absence, CapturedRoom, HandedRoom};
+use crate::room::{Absence, CapturedRoom, HandedRoom, WorldRules};
 use crate::trial::Portable;
 use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::event::{EndReason, Entry};
@@ -98,6 +98,8 @@ pub(super) enum EachMatch {
     },
     /// The database may have lost the match's last save.
     DoubtSaves,
+    /// The settings of the worlds, for zones.
+    Worlds(Arc<WorldRules>),
     /// Store an image of the match, unless the receiver is gone. Nothing is sent: the channel closes when all matches are done.
     SaveImage {
         wanted: mpsc::UnboundedSender<()>,
@@ -228,6 +230,11 @@ pub(super) enum ControlCommand {
         to: NodeLife,
         cause: MoveCause,
         reply: oneshot::Sender<Duration>,
+    },
+    /// The store has answered a write of a zone: with the players whose places the zone has not got, or with none if it has failed.
+    LedgerWritten {
+        epoch: u64,
+        lost: Option<Vec<PlayerId>>,
     },
     /// A save has ended.
     Saved {

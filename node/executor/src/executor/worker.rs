@@ -410,9 +410,7 @@ impl Worker {
                 cpu = cpu.max(counts.cut_cost);
             }
         }
-        if let Some(replicating) = &mut owned.replicating {
-            replicating.primary.hold(&owned.room, &mut effects);
-        }
+        owned.hold(now_ms, &mut effects);
         if counts.cut_cost > Duration::ZERO || cpu > GIVE_WAY_AFTER || matches!(self.place, Place::Aside(_)) {
             self.after_long_step(slot, work, cpu);
         }
@@ -470,6 +468,13 @@ impl Worker {
                             .push_always(Command::Control(match_id, ControlCommand::Saved { epoch, written }));
                     }
                 }
+                RoomEffect::Ledger(write) => self.callbacks.write_zone(match_id, epoch, write),
+                RoomEffect::GiveUp => {
+                    // Under any epoch that this room may get meanwhile.
+                    let command = Command::Control(match_id, ControlCommand::Drop { epoch: u64::MAX });
+                    self.threads.home_of(match_id).push_always(command);
+                }
+                RoomEffect::Summon { name } => self.callbacks.summon_zone(match_id, name),
                 RoomEffect::Find { name } => self.callbacks.find_match(match_id, name),
                 // Dropped while the match is paused: the room resends them when it continues.
                 RoomEffect::Mail(_) | RoomEffect::Receipt { .. } | RoomEffect::Arrived { .. }
@@ -553,6 +558,7 @@ impl Worker {
         {
             self.threads.seats.lock().set(owned.room.id(), holds);
         }
+        self.write_ledger(slot);
         self.flush_replicated(slot);
         self.write(slot);
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {

@@ -17,6 +17,7 @@ use rookery_runtime::matches::machine::{Applied, Ending};
 
 use super::admission::fail_with_start;
 use super::blame::Penalty;
+use super::lifecycle::is_commit;
 use super::log::mark_visitors_lines;
 use super::upgrade_watch::Finding;
 use super::{MatchEnd, Room, RoomEffect};
@@ -52,7 +53,8 @@ impl Room {
                     None,
                 )
             }
-            Event::Return { traveller } => (None, Some(traveller.player)),
+            Event::Return { traveller, .. } => (None, Some(traveller.player)),
+            Event::Addressed { effect, .. } if self.postpone_address(*effect, &event) => return,
             Event::Addressed { .. } => {
                 self.mail.addressed();
                 (None, None)
@@ -60,6 +62,13 @@ impl Room {
             _ => (None, None),
         };
         self.game.apply(now_ms, event, &mut self.applied);
+        // The `leave` of a consistent zone may free no seat.
+        let is_seated =
+            |left: &FreedSeat| self.game.part().is_consistent() && self.game.part().seat(left.seat).is_some();
+        let left = left.filter(|left| !is_seated(left));
+        if let Some(player) = left.and_then(|left| left.player) {
+            self.note_left(player);
+        }
         self.handle_results(now_ms, left, out);
         if let Some(player) = returned {
             self.player_returned(now_ms, player, out);
@@ -90,6 +99,12 @@ impl Room {
 
     /// Gives the results of an event to the parts.
     pub(super) fn handle_results(&mut self, now_ms: u64, left: Option<FreedSeat>, out: &mut Vec<RoomEffect>) {
+        if self.give_up_zone(out) {
+            return self.throttle(now_ms, Duration::from_secs(60));
+        }
+        if let Some(zone) = &mut self.zone {
+            zone.ledger.played(self.applied.cpu);
+        }
         self.counts.events += 1;
         self.counts.cpu += self.applied.cpu;
         self.watch_upgrade(now_ms, out);
@@ -120,7 +135,7 @@ impl Room {
         if !self.applied.effects.is_empty() {
             let mut writes = false;
             for (id, effect) in std::mem::take(&mut self.applied.effects) {
-                writes |= matches!(effect, Effect::StorageWrite { .. } | Effect::Say { .. });
+                writes |= matches!(effect, Effect::StorageWrite { .. } | Effect::Say { .. }) || is_commit(&effect);
                 self.dispatch(id, effect, out);
             }
             if writes {
@@ -210,7 +225,12 @@ impl Room {
     /// Has an effect performed. Mail is sent by the room's own rules. Effects of `load` wait until the room opens: they come
     /// after those of the saved outbox, and the row may not have this room's epoch yet.
     pub(super) fn dispatch(&mut self, id: EffectId, effect: Effect, out: &mut Vec<RoomEffect>) {
-        if effect.is_mail() {
+        if let Some(lossy) = effect.as_lossy() {
+            if self.life.is_open() {
+                self.mail.send_lossy(self.game.part(), &self.config.kin, lossy, out);
+            }
+            self.follow_ups.push_back(Event::Settled { effect: id });
+        } else if effect.is_mail() {
             let addressed = self.mail.resolve_target(self.game.part(), id, &effect, out);
             self.follow_ups.extend(addressed);
         } else if !self.life.is_resuming() {
@@ -362,7 +382,10 @@ impl Room {
             return false;
         };
         // A match that is over still sends its last mail, and gets the answers.
-        let outlives_it = matches!(event, Event::Addressed { .. } | Event::Answer { effect: Some(_), .. });
+        let outlives_it = matches!(
+            event,
+            Event::Addressed { .. } | Event::Settled { .. } | Event::Answer { effect: Some(_), .. }
+        );
         if self.life.end().is_none() || outlives_it {
             self.apply(now_ms, event, out);
         }

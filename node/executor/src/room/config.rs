@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use rookery_config::{Config, GameSettings};
 use rookery_protocol::NodeName;
 
 /// The matches that belong with a match, besides those of its own module.
@@ -13,6 +14,45 @@ pub struct Kin {
     pub world: Option<String>,
 }
 
+/// What the settings of a world say about one of its zones.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ZoneRules {
+    pub is_consistent: bool,
+    /// Only for a zone on demand.
+    pub empty_after_ms: Option<u64>,
+}
+
+/// The settings of all worlds, as they hold for the zones of this node.
+#[derive(Debug)]
+pub struct WorldRules {
+    settings: Arc<GameSettings>,
+    empty_after_ms: u64,
+    has_older_member: bool,
+}
+
+impl WorldRules {
+    /// No zone becomes consistent while a node of an older release is a member.
+    pub fn new(config: &Config, settings: Arc<GameSettings>, has_older_member: bool) -> Self {
+        Self {
+            settings,
+            empty_after_ms: config.matches.empty_after.as_millis() as u64,
+            has_older_member,
+        }
+    }
+
+    /// The rules of the zone with this full name.
+    pub fn of(&self, name: &str) -> Option<ZoneRules> {
+        let (world, zone) = name.split_once('/')?;
+        let world = self.settings.worlds.get(world)?;
+        let empty_after = world.pattern_of(zone).map(|(_, pattern)| pattern.empty_after);
+        Some(ZoneRules {
+            is_consistent: world.consistent && !self.has_older_member,
+            empty_after_ms: empty_after
+                .map(|after| after.map_or(self.empty_after_ms, |after| after.as_millis() as u64)),
+        })
+    }
+}
+
 /// What a room knows besides its match.
 #[derive(Debug, Clone)]
 pub struct RoomConfig {
@@ -21,7 +61,7 @@ pub struct RoomConfig {
     /// Which life of the node this is.
     pub generation: u64,
     pub backups: BackupRule,
-    /// The match ends when no player has been seated, present or away, for this long; none for zones.
+    /// The match ends when no player has been seated, present or away, for this long; none for zones that should always run.
     pub empty_after_ms: Option<u64>,
     /// The most that a manifest may ask for in place of that.
     pub empty_max_ms: u64,

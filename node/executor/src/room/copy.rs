@@ -18,6 +18,7 @@ use rookery_runtime::matches::machine::{Applied, Diverged, Divergence, Failure, 
 use rookery_runtime::matches::part::{DecodeError, HostPart};
 use rookery_runtime::wasm::{Image, ImageError, Module};
 
+use super::config::Resumption;
 use super::inputs::FailedInputs;
 use super::streams::Streams;
 use crate::stream::Stream;
@@ -122,6 +123,7 @@ pub struct Rebuilt {
     room: Arc<RoomState>,
     streams: Streams,
     failed_inputs: FailedInputs,
+    resumption: Resumption,
 }
 
 impl Rebuilt {
@@ -160,6 +162,7 @@ impl Rebuilt {
             room,
             streams: Streams::default(),
             failed_inputs: FailedInputs::default(),
+            resumption: Resumption::Copied,
         };
         if is_recorded(rebuilt.game.module(), rebuilt.part().start().match_id) {
             rebuilt.game.begin_tape();
@@ -180,6 +183,17 @@ impl Rebuilt {
         // The journal may be much longer than one from which a failed call is undone.
         rebuilt.game.renew_base();
         Ok(rebuilt)
+    }
+
+    /// Makes it a new incarnation, because the copy is a journal from the store, which may lack the last events.
+    pub fn restored(mut self, incarnation: u32, unix_now_ms: u64) -> Self {
+        self.game.reincarnate(incarnation, unix_now_ms);
+        self.resumption = Resumption::Restored;
+        self
+    }
+
+    pub(super) fn resumption(&self) -> Resumption {
+        self.resumption
     }
 
     fn note(&mut self, applied: &Applied) {

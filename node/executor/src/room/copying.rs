@@ -21,7 +21,7 @@ use super::streams::Streams;
 use crate::stream::Stream;
 
 /// The first release that replays every kind of record as this one does. A new kind raises it to [`Release::CURRENT`].
-pub(crate) const KNOWS_ALL_RECORDS: Release = Release::PREVIOUS;
+pub(crate) const KNOWS_ALL_RECORDS: Release = Release::CURRENT;
 
 /// The part of a room that tracks unsent changes, and the oldest release among its copies.
 #[derive(Debug)]

@@ -1,5 +1,7 @@
 //! What a room asks its thread to do, and the states that it hands out.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::{HandedStream, MailMessage, MatchFailure, Over, Receipt};
@@ -12,6 +14,8 @@ use rookery_runtime::matches::machine::LogLevel;
 use rookery_runtime::matches::recording::MatchCapture;
 use rookery_runtime::wasm::Image;
 
+use super::ledger::LedgerWrite;
+
 /// What the caller must do after a step, in order.
 #[derive(Debug)]
 pub enum RoomEffect {
@@ -21,6 +25,12 @@ pub enum RoomEffect {
     Forget { before: EffectId },
     /// Look up which match has this name. The result goes to [`Room::found`](super::Room::found).
     Find { name: String },
+    /// The same for a zone of this one's world, which is made if it is one on demand.
+    Summon { name: String },
+    /// Make this write of a zone. The result goes to [`Room::written`](super::Room::written).
+    Ledger(Arc<LedgerWrite>),
+    /// Drop the room. Its match is then restored from the store.
+    GiveUp,
     /// Send this message to the match that it is for. The room resends it until a receipt comes.
     Mail(Box<MailMessage>),
     /// Send a receipt for mail to the sender's node.

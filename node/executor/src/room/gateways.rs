@@ -135,8 +135,10 @@ impl Room {
             }
             return;
         }
+        let refusal = self.blame.slowed_join(now_ms, &self.game, request.player);
+        let refusal = refusal.or_else(|| self.check_ticket(&request));
         let stream = &mut self.streams[index];
-        if let Some(refusal) = self.blame.slowed_join(now_ms, &self.game, request.player) {
+        if let Some(refusal) = refusal {
             return stream.item(refusing(&request, refusal));
         }
         if let Some(GateVerdict::Refused { reason }) = &request.gate {
@@ -149,8 +151,10 @@ impl Room {
         }
         match self.admissions.admit(&self.game, &self.config, &request, stream) {
             Some(Seating::Held(seat)) => self.rejoin(now_ms, index, seat, request, out),
-            Some(Seating::New { seat, role, ctx }) => self.seat(now_ms, index, (seat, role, ctx), &request, out),
-            None => {}
+            Some(Seating::New { seat, role, ctx }) if self.claim_for_join(index, &request) => {
+                self.seat(now_ms, index, (seat, role, ctx), &request, out);
+            }
+            Some(Seating::New { .. }) | None => {}
         }
     }
 
@@ -169,6 +173,7 @@ impl Room {
         self.streams[index].seat(seat, role, request.req, self.game.part().last_seq());
         self.streams[index].set_asked(seat, admission::asked_ms(now_ms, request));
         self.game.apply(now_ms, event, &mut self.applied);
+        self.note_joined(request);
         admission::dismiss_if_kicked(&self.applied, seat, request, &mut self.streams[index]);
         self.handle_results(now_ms, None, out);
         let stream = &mut self.streams[index];

@@ -4,6 +4,8 @@
 
 #![deny(clippy::disallowed_methods)]
 
+use std::cmp::Ordering;
+
 use rookery_protocol::Seat;
 use rookery_protocol::client::LeaveReason;
 use rookery_runtime::matches::event::{Event, Topic};
@@ -56,12 +58,18 @@ impl Grace {
         self.empty_after_ms = empty_after_ms(game, config);
     }
 
-    /// A line for the log, if the match may stay empty for less time than its manifest asks.
+    /// A line for the log, if the match stays empty for another time than its manifest asks.
     pub(super) fn shortfall(&self, game: &Match) -> Option<String> {
         let (asked_ms, granted_ms) = (game.module().manifest().empty_ms()?, self.empty_after_ms?);
-        // The largest number asks for whatever the operator allows.
-        (asked_ms != u32::MAX && granted_ms < asked_ms.into())
-            .then(|| format!("the match stays empty for {granted_ms} ms, not {asked_ms} (matches.empty_max)"))
+        let why = match granted_ms.cmp(&asked_ms.into()) {
+            Ordering::Greater => "the manifest only lengthens matches.empty_after, or a pattern's empty_after",
+            // The largest number asks for whatever the operator allows.
+            Ordering::Less if asked_ms != u32::MAX => "matches.empty_max",
+            Ordering::Less | Ordering::Equal => return None,
+        };
+        Some(format!(
+            "the match stays empty for {granted_ms} ms, not {asked_ms} ({why})"
+        ))
     }
 
     /// Notes after an event whether the match is empty.

@@ -230,7 +230,12 @@ impl Lifecycle {
                 let has_mail = part.outbox().values().any(Effect::is_mail);
                 // The target of a match that was not parked is likely to be parked, and the node cannot wait.
                 let waits = has_mail && self.stop_reason != NOT_PARKED;
-                Some(if waits { since_ms + MAIL_BEFORE_END_MS } else { 0 })
+                match waits {
+                    // Only a live row can be restored, and the mail with it.
+                    true if part.is_consistent() => None,
+                    true => Some(since_ms + MAIL_BEFORE_END_MS),
+                    false => Some(0),
+                }
             }
             Phase::Closed | Phase::Running | Phase::Over { .. } => None,
         }

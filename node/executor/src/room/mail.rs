@@ -3,14 +3,17 @@
 //! Pure. Invariants: a message keeps its number and its target. The receiver takes each message once
 //! and in the order of the numbers: a message names the one before it that the sender still holds, and the receiver
 //! waits for that one. A sender drops a message only when it is acknowledged, or when it is certain that it never
-//! arrived. A player whom the target refuses comes back. `senders` says whose mail a match takes.
+//! arrived. A player whom the target refuses comes back. `senders` says whose mail a match takes, and `lossy` routes
+//! the mail that has no number.
 
 #![deny(clippy::disallowed_methods)]
 
+mod lossy;
 mod senders;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use rookery_protocol::MatchId;
 use rookery_protocol::peer::{MailBody, MailMessage, Receipt};
 use rookery_runtime::matches::effect::{Effect, EffectId};
@@ -19,9 +22,11 @@ use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::{HostPart, Posted};
 use rookery_runtime::matches::sender;
 
-pub(super) use self::senders::refusal_of;
+use self::lossy::Lossy;
+pub(super) use self::senders::{refusal, refusal_of};
 use super::config::Kin;
 use super::effect::RoomEffect;
+use super::ledger::waits_for_writes;
 
 /// Messages to one match that have no receipt yet. More of them wait in the outbox, which is bounded for each match.
 pub(crate) const IN_FLIGHT_MAX: usize = 64;
@@ -33,10 +38,11 @@ pub(crate) const RESEND_AFTER_MS: u64 = 1_000;
 /// What a room keeps of its mail besides the host's part. All of it may be lost with the room.
 #[derive(Debug, Default)]
 pub(super) struct Mailbox {
-    /// A message has got its number, and was not sent yet.
+    /// A message has got its number, and was not sent yet. It may wait for writes.
     is_due: bool,
-    /// Names that are being looked up.
-    lookups: BTreeSet<String>,
+    /// Names that are being looked up, and whether a zone on demand is made for them.
+    lookups: BTreeMap<String, bool>,
+    lossy: Lossy,
     /// Messages that this room has sent.
     sent: BTreeSet<u64>,
     /// Messages that were sent to a node, with the number of sendings of which it is not certain that they failed. Such
@@ -54,6 +60,10 @@ pub enum Absence {
     Gone,
     /// This node has no mail service.
     NoPost,
+    /// The target is a zone on demand, and its pattern has as many as it may.
+    TooManyZones,
+    /// The target is a zone on demand that did not start.
+    NotStarted,
 }
 
 /// What has become of a message.
@@ -63,13 +73,17 @@ pub(super) enum Fate {
     Settled,
     /// The match logic gets this error, and a player comes back.
     Failed(&'static str),
+    /// The same with the error `refused`, and why if that is known.
+    Refused(Option<String>),
 }
 
 impl Absence {
-    pub(super) fn error(self) -> &'static str {
+    pub(super) fn fate(self) -> Fate {
         match self {
-            Self::Gone => "no_target",
-            Self::NoPost => "unavailable",
+            Self::Gone => Fate::Failed("no_target"),
+            Self::NoPost => Fate::Failed("unavailable"),
+            Self::TooManyZones => Fate::Refused(Some("there are too many such zones".into())),
+            Self::NotStarted => Fate::Refused(Some("the zone did not start".into())),
         }
     }
 }
@@ -91,20 +105,69 @@ impl Mailbox {
             self.inherited.extend(part.posted().keys());
         } else if let Ok(to) = destination.parse() {
             return Some(Event::Addressed { effect: id, to });
-        } else if self.lookups.insert(destination.to_owned()) {
-            let name = destination.to_owned();
-            out.push(RoomEffect::Find { name });
+        } else {
+            self.look_up(destination, out);
         }
         None
     }
 
-    /// Ends the look-up of a name. Returns the messages that have waited for it, in their order; none if the name was not looked up.
-    pub(super) fn found(&mut self, part: &HostPart, name: &str) -> Option<Vec<EffectId>> {
-        self.lookups.take(name)?;
+    fn look_up(&mut self, name: &str, out: &mut Vec<RoomEffect>) {
+        if !self.lookups.contains_key(name) {
+            self.lookups.insert(name.to_owned(), false);
+            out.push(RoomEffect::Find { name: name.to_owned() });
+        }
+    }
+
+    /// Sends mail that may be lost.
+    pub(super) fn send_lossy(
+        &mut self,
+        part: &HostPart,
+        kin: &Kin,
+        (target, data): (&str, &Bytes),
+        out: &mut Vec<RoomEffect>,
+    ) {
+        let (to, is_unknown) = match target.parse() {
+            Ok(to) => (Some(to), false),
+            Err(_) => self.lossy.route(part.now_ms(), target, data),
+        };
+        if is_unknown {
+            self.look_up(target, out);
+        }
+        out.extend(to.map(|to| lossy_mail(part, kin, to, data.clone())));
+    }
+
+    /// Ends the look-up of a name. Returns the messages that have waited for it, in their order. If a transfer names a zone of this world
+    /// that does not exist, they go on waiting while it is made.
+    pub(super) fn found(
+        &mut self,
+        part: &HostPart,
+        kin: &Kin,
+        (name, found): (&str, Result<MatchId, Absence>),
+        out: &mut Vec<RoomEffect>,
+    ) -> Vec<EffectId> {
+        let Some(was_summoned) = self.lookups.remove(name) else {
+            return Vec::new();
+        };
+        let kept = self.lossy.found(name, found.ok());
+        out.extend(kept.map(|(to, data)| lossy_mail(part, kin, to, data)));
         let numbered: BTreeSet<EffectId> = part.posted().values().map(|posted| posted.effect).collect();
         let is_meant =
             |(id, effect): &(&EffectId, &Effect)| effect.mail_target() == Some(name) && !numbered.contains(id);
-        Some(part.outbox().iter().filter(is_meant).map(|(id, _)| *id).collect())
+        let waiting = part.outbox().iter().filter(is_meant);
+        let is_of_world = name
+            .split_once('/')
+            .is_some_and(|(world, _)| kin.world.as_deref() == Some(world));
+        let has_traveller = || {
+            waiting
+                .clone()
+                .any(|(_, effect)| matches!(effect, Effect::Transfer { .. }))
+        };
+        if found == Err(Absence::Gone) && !was_summoned && is_of_world && has_traveller() {
+            self.lookups.insert(name.to_owned(), true);
+            out.push(RoomEffect::Summon { name: name.to_owned() });
+            return Vec::new();
+        }
+        waiting.map(|(id, _)| *id).collect()
     }
 
     /// A message gets its number, and is to be sent.
@@ -122,13 +185,19 @@ impl Mailbox {
         self.is_due = false;
     }
 
-    /// Sends the messages that may be sent. With `resend`, those without a receipt are resent too.
-    pub(super) fn send(&mut self, now_ms: u64, part: &HostPart, kin: &Kin, resend: bool, out: &mut Vec<RoomEffect>) {
+    /// Sends the messages that may be sent. With `resend`, those without a receipt are resent too. A transfer from a running zone, and
+    /// the mail behind it, waits for the writes of its player.
+    pub(super) fn send(&mut self, now_ms: u64, game: &Match, kin: &Kin, resend: bool, out: &mut Vec<RoomEffect>) {
         self.is_due = false;
+        let (part, awaits_writes) = (game.part(), kin.world.is_some() && game.is_running());
         let mut under_way: BTreeMap<MatchId, (u64, u64, usize)> = BTreeMap::new();
         for (number, Posted { effect, to }) in part.posted() {
             let (held, after, count) = under_way.entry(*to).or_insert((*number, 0, 0));
             let is_new = !self.sent.contains(number);
+            let waits = |mail| awaits_writes && is_new && waits_for_writes(part, effect.event, mail);
+            if *count < IN_FLIGHT_MAX && part.outbox().get(effect).is_some_and(waits) {
+                (*count, self.is_due) = (IN_FLIGHT_MAX, true);
+            }
             if *count < IN_FLIGHT_MAX
                 && (is_new || resend)
                 && let Some(body) = part.outbox().get(effect).and_then(mail_body)
@@ -147,12 +216,19 @@ impl Mailbox {
             *after = *number;
             *count += 1;
         }
-        self.resend_at_ms = (!part.posted().is_empty()).then_some(now_ms + RESEND_AFTER_MS);
+        // New mail must not put the time off: all of it waits behind a message that was lost.
+        let resend_at_ms = self
+            .resend_at_ms
+            .filter(|_| !resend)
+            .unwrap_or(now_ms + RESEND_AFTER_MS);
+        self.resend_at_ms = (!part.posted().is_empty()).then_some(resend_at_ms);
     }
 
     /// A message was sent to a node.
     pub(super) fn routed(&mut self, number: u64) {
-        *self.routed.entry(number).or_default() += 1;
+        if number != 0 {
+            *self.routed.entry(number).or_default() += 1;
+        }
     }
 
     /// The target was not on the node to which this message was sent. Called at most once for each sending.
@@ -166,7 +242,8 @@ impl Mailbox {
     }
 
     /// The fate of a message whose target is gone. One that was never sent is answered with an error, and players come back. Of the
-    /// rest it is unknown whether it arrived.
+    /// rest it is unknown whether it arrived. Such a player does not come back to a consistent zone, where that could double what they
+    /// have.
     pub(super) fn fate_without_target(
         &mut self,
         part: &HostPart,
@@ -176,20 +253,24 @@ impl Mailbox {
         let is_transfer = matches!(part.outbox().get(&effect), Some(Effect::Transfer { .. }));
         let may_have_arrived = self.routed.contains_key(&number) || self.inherited.contains(&number);
         self.forget(number);
-        match may_have_arrived && !is_transfer {
+        match may_have_arrived && (!is_transfer || part.is_consistent()) {
             true => Fate::Settled,
-            false => Fate::Failed(absence.error()),
+            false => absence.fate(),
         }
     }
 
     /// The fate of a message by its target's receipt; none while it may still arrive.
     pub(super) fn fate_by_receipt(&mut self, number: u64, receipt: &Receipt) -> Option<Fate> {
         if number > receipt.last {
-            return receipt.is_over.then_some(Fate::Failed(Absence::Gone.error()));
+            return receipt.is_over.then(|| {
+                self.forget(number);
+                Absence::Gone.fate()
+            });
         }
         self.forget(number);
+        let reason = receipt.reasons.iter().find(|(refused, _)| *refused == number);
         Some(match receipt.refused.contains(&number) {
-            true => Fate::Failed("refused"),
+            true => Fate::Refused(reason.map(|(_, reason)| reason.clone())),
             false => Fate::Settled,
         })
     }
@@ -228,7 +309,7 @@ pub(super) fn failure_of(part: &HostPart, effect: EffectId, error: &str) -> Opti
 
 /// Whether a message from another match is new, and all before it have arrived.
 pub(super) fn is_next(part: &HostPart, message: &MailMessage) -> bool {
-    let last = part.mark(message.from).last;
+    let last = part.last_mail_from(message.from);
     message.number > last && message.after <= last
 }
 
@@ -239,7 +320,7 @@ pub(super) fn event_of(game: &Match, message: MailMessage) -> Event {
         MailBody::Tell { data } => Event::Receive {
             sender: sender::text(message.from, module.as_deref(), game.module().manifest()),
             data,
-            stamp: Some(stamp),
+            stamp: Some(stamp).filter(|stamp| stamp.number != 0),
         },
         MailBody::Player(traveller) => Event::Arrive {
             stamp,
@@ -258,9 +339,22 @@ pub(super) fn receipt_for(part: &HostPart, sender: MatchId, is_over: bool, epoch
         to: sender,
         last: mark.last,
         refused: mark.refused.into_iter().collect(),
+        reasons: mark.reasons.into_iter().collect(),
         is_over,
         epoch,
     }
+}
+
+fn lossy_mail(part: &HostPart, kin: &Kin, to: MatchId, data: Bytes) -> RoomEffect {
+    RoomEffect::Mail(Box::new(MailMessage {
+        from: part.start().match_id,
+        to,
+        number: 0,
+        after: 0,
+        held: 0,
+        body: MailBody::Tell { data },
+        sender: Some(senders::as_sender(part, kin)),
+    }))
 }
 
 fn mail_body(effect: &Effect) -> Option<MailBody> {

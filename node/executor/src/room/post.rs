@@ -4,27 +4,26 @@
 
 #![deny(clippy::disallowed_methods)]
 
-use rookery_protocol::peer::{JoinRequest, MailBody, MailMessage, Receipt, Standing};
+use rookery_protocol::peer::{Item, JoinRequest, MailBody, MailMessage, Receipt, Standing};
 use rookery_protocol::trouble::TroubleKind;
 use rookery_protocol::{MatchId, NodeLife, PlayerId};
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::Event;
+use rookery_runtime::matches::refusal;
 
 use super::mail::{self, Absence, Fate};
 use super::transfers::Follower;
+use super::zone::Arrival;
 use super::{Room, RoomEffect};
 
 impl Room {
     /// The look-up of a name has ended. All waiting mail to that name is addressed to the match that was found, in its
     /// order, or answered with an error.
     pub fn found(&mut self, now_ms: u64, name: &str, found: Result<MatchId, Absence>, out: &mut Vec<RoomEffect>) {
-        let Some(waiting) = self.mail.found(self.game.part(), name) else {
-            return;
-        };
-        for effect in waiting {
+        for effect in self.mail.found(self.game.part(), &self.config.kin, (name, found), out) {
             match found {
                 Ok(to) => self.apply(now_ms, Event::Addressed { effect, to }, out),
-                Err(absence) => self.fail_mail(effect, absence.error()),
+                Err(absence) => self.fail_mail(effect, absence.fate()),
             }
         }
         self.begin_follow_ups(now_ms, out);
@@ -34,8 +33,8 @@ impl Room {
     pub fn target_gone(&mut self, now_ms: u64, to: MatchId, absence: Absence, out: &mut Vec<RoomEffect>) {
         for (number, effect) in mail::posted_to(self.game.part(), to) {
             match (self.mail).fate_without_target(self.game.part(), (number, effect), absence) {
-                Fate::Settled => self.apply(now_ms, Event::Settled { effect }, out),
-                Fate::Failed(error) => self.fail_mail(effect, error),
+                Fate::Settled => self.settle_mail(now_ms, effect, out),
+                failed => self.fail_mail(effect, failed),
             }
         }
         self.begin_follow_ups(now_ms, out);
@@ -46,17 +45,12 @@ impl Room {
         for (number, effect) in mail::posted_to(self.game.part(), receipt.from) {
             match self.mail.fate_by_receipt(number, &receipt) {
                 Some(Fate::Settled) => {
-                    let traveller = self.game.part().outbox().get(&effect).and_then(Effect::traveller);
-                    if traveller.is_some() {
+                    if matches!(self.game.part().outbox().get(&effect), Some(Effect::Transfer { .. })) {
                         self.transfers.note_route(receipt.from, from, receipt.epoch);
                     }
-                    self.apply(now_ms, Event::Settled { effect }, out);
-                    self.run_follow_ups(now_ms, out);
-                    if let Some(traveller) = traveller {
-                        self.answer_follower(now_ms, traveller.player, out);
-                    }
+                    self.settle_mail(now_ms, effect, out);
                 }
-                Some(Fate::Failed(error)) => self.fail_mail(effect, error),
+                Some(failed) => self.fail_mail(effect, failed),
                 None => {}
             }
         }
@@ -65,16 +59,38 @@ impl Room {
         self.send_mail(now_ms, false, out);
     }
 
+    fn settle_mail(&mut self, now_ms: u64, effect: EffectId, out: &mut Vec<RoomEffect>) {
+        let traveller = self.game.part().outbox().get(&effect).and_then(Effect::traveller);
+        self.apply(now_ms, Event::Settled { effect }, out);
+        self.run_follow_ups(now_ms, out);
+        if let Some(traveller) = traveller {
+            self.answer_follower(now_ms, traveller.player, out);
+        }
+    }
+
     /// Queues the answer as a follow-up, not as an event at once: if much mail goes nowhere, there are as many answers
     /// as the outbox holds.
-    fn fail_mail(&mut self, effect: EffectId, error: &str) {
-        (self.follow_ups).extend(mail::failure_of(self.game.part(), effect, error));
+    fn fail_mail(&mut self, effect: EffectId, fate: Fate) {
+        let part = self.game.part();
+        let traveller = part.outbox().get(&effect).and_then(Effect::traveller);
+        let (error, reason) = match fate {
+            Fate::Settled => return,
+            Fate::Failed(error) => (error.to_owned(), None),
+            Fate::Refused(Some(reason)) if traveller.is_some() && !self.has_older_copy() => {
+                (refusal::error(&reason), Some(reason))
+            }
+            Fate::Refused(reason) => ("refused".to_owned(), reason),
+        };
+        if let Some((traveller, reason)) = traveller.zip(reason) {
+            self.transfers.note_refusal(traveller.player, reason);
+        }
+        self.follow_ups.extend(mail::failure_of(part, effect, &error));
     }
 
     /// Sends the messages that may be sent, once the room is open. With `resend`, those without a receipt are resent too.
     pub(super) fn send_mail(&mut self, now_ms: u64, resend: bool, out: &mut Vec<RoomEffect>) {
         match self.life.is_open() {
-            true => self.mail.send(now_ms, self.game.part(), &self.config.kin, resend, out),
+            true => self.mail.send(now_ms, &self.game, &self.config.kin, resend, out),
             false => self.mail.postpone(),
         }
     }
@@ -98,10 +114,13 @@ impl Room {
 
     /// Takes a message from another match, and returns a receipt for everything that has arrived from there so far.
     pub fn take_mail(&mut self, now_ms: u64, from: &NodeLife, message: MailMessage, out: &mut Vec<RoomEffect>) {
-        let sender = message.from;
-        if self.life.end().is_none() && mail::is_next(self.game.part(), &message) {
-            self.receive(now_ms, message, out);
+        let (sender, is_lossy) = (message.from, message.number == 0);
+        if self.life.end().is_none() && (is_lossy || mail::is_next(self.game.part(), &message)) {
+            self.receive(now_ms, from, message, out);
             self.run_follow_ups(now_ms, out);
+        }
+        if is_lossy {
+            return;
         }
         out.push(RoomEffect::Receipt {
             to: from.clone(),
@@ -109,20 +128,34 @@ impl Room {
         });
     }
 
-    fn receive(&mut self, now_ms: u64, message: MailMessage, out: &mut Vec<RoomEffect>) {
+    fn receive(&mut self, now_ms: u64, node: &NodeLife, message: MailMessage, out: &mut Vec<RoomEffect>) {
         if let Some((refusal, line)) = mail::refusal_of(&self.game, &self.config.kin, &message) {
             self.log.report(now_ms, TroubleKind::MailDropped, line, out);
             self.counts.mail_refused += 1;
             return self.apply(now_ms, refusal, out);
         }
+        let part = self.game.part();
         match &message.body {
+            // It may take long to end, and the sender may wait for this to end too.
+            MailBody::Tell { .. } if part.is_consistent() && part.is_finishing() => {
+                self.apply(now_ms, mail::refusal(&message, "the match is ending"), out);
+            }
             MailBody::Tell { .. } => self.apply(now_ms, mail::event_of(&self.game, message), out),
             // The sender resends it.
             MailBody::Player(_) if self.is_starting() => {}
             MailBody::Player(traveller) => {
                 let (player, from) = (traveller.player, message.from);
+                let arrival = self.admit_traveller(now_ms, (node, &message), player, out);
+                if matches!(arrival, Arrival::Waits) {
+                    return;
+                }
                 self.apply(now_ms, mail::event_of(&self.game, message), out);
-                self.applied.refused = None;
+                let is_seated = self.applied.refused.take().is_none();
+                match (&mut self.zone, arrival) {
+                    (Some(zone), Arrival::Claimed) => zone.ledger.places.use_claim(player, self.game.part()),
+                    (Some(zone), _) if is_seated => zone.ledger.places.arrive(player, Some(from), self.game.part()),
+                    _ => {}
+                }
                 (self.transfers).expect_connection(now_ms, self.game.part(), player, Some(from));
             }
         }
@@ -160,6 +193,11 @@ impl Room {
         let part = self.game.part();
         if let Some(seat) = part.seat_of(player).filter(|_| self.life.end().is_none()) {
             if let Some(index) = self.streams.open(gateway, stream) {
+                let is_understood = request.terms.as_ref().is_some_and(|terms| terms.place.is_some());
+                if let Some(reason) = self.transfers.take_refusal(player).filter(|_| is_understood) {
+                    let req = request.req;
+                    self.streams[index].item(Item::Returned { req, reason });
+                }
                 self.rejoin(now_ms, index, seat, request, out);
             }
             return true;

@@ -106,6 +106,7 @@ impl Room {
 
     /// The room of a match that continues from its copy, in place of [`Room::new`] and [`Room::start`].
     pub fn rebuilt(now_ms: u64, rebuilt: Rebuilt, config: RoomConfig, out: &mut Vec<RoomEffect>) -> Self {
+        let why = rebuilt.resumption();
         let (game, state, streams, failed_inputs) = rebuilt.into_parts();
         // The previous owner writes who played in batches, and may not have come to the last one.
         let players = game.part().seats().filter(|(_, seated)| seated.role == Role::Player);
@@ -127,7 +128,7 @@ impl Room {
             ..Self::new(game, config)
         };
         room.inputs.inherit(failed_inputs);
-        room.life.resume(Resumption::Copied);
+        room.life.resume(why);
         match state.over.clone() {
             Some(Over::Ended { result, .. }) => room.finish(now_ms, MatchEnd::Ended { outcome: result }, out),
             Some(Over::Failed { reason }) => room.finish(now_ms, MatchEnd::Failed { reason }, out),
@@ -172,9 +173,10 @@ impl Room {
     }
 
     /// The complete state for the next owner, as of now. From then on, the match must neither send nor take events
-    /// here. None if the match is over, or if its `save` failed: then it stays.
+    /// here. None if the match is over, if its `save` failed, or if it is a consistent zone, whose state would lack the code that waits
+    /// at an `await`: then it stays.
     pub fn hand_over(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Option<HandedRoom> {
-        if !self.life.is_running() {
+        if !self.life.is_running() || self.game.part().is_consistent() {
             return None;
         }
         self.apply(now_ms, Event::Save, out);
@@ -203,7 +205,10 @@ impl Room {
         let asked: Vec<(EffectId, Effect)> = part.outbox().iter().map(|(id, effect)| (*id, effect.clone())).collect();
         self.follow_ups = pending.into();
         for (id, effect) in asked {
-            self.dispatch(id, effect, out);
+            match effect.as_lossy() {
+                Some(_) => self.follow_ups.push_back(Event::Settled { effect: id }),
+                None => self.dispatch(id, effect, out),
+            }
         }
         self.grace.await_reclaims(now_ms);
         let Some(reason) = why.reason() else { return };
@@ -261,6 +266,10 @@ impl Room {
         self.switch(now_ms, module, before.saved.clone())?;
         self.keep_version(self.game.part().now_ms());
         self.upgrade_watch = UpgradeWatch::begin(self.game.part(), &self.applied, old, before);
+        if self.game.part().is_consistent() {
+            // A rollback may return to the state before the upgrade, and drops the code that waits at an `await`.
+            self.keep_version(now_ms);
+        }
         self.handle_results(now_ms, None, out);
         self.run_follow_ups(now_ms, out);
         Ok(())

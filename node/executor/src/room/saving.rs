@@ -48,6 +48,8 @@ pub struct SaveHealth {
     pub unsaved: Option<Arc<str>>,
     /// Why images are stored in place of its state.
     pub as_images: Option<Arc<str>>,
+    /// What of the match has waited for long.
+    pub waiting: Option<Arc<str>>,
 }
 
 /// How a room is saved at present.
@@ -124,6 +126,11 @@ impl Saving {
     /// When the match is to be saved; none if it never is.
     pub(super) fn schedule(&self) -> Option<&SaveSchedule> {
         self.schedule.as_ref()
+    }
+
+    /// The same while the match runs. A consistent zone has its journal in place of saves.
+    pub(super) fn running_schedule(&self, part: &HostPart) -> Option<&SaveSchedule> {
+        self.schedule().filter(|_| !part.is_consistent())
     }
 
     pub(super) fn health(&self) -> SaveHealth {
@@ -251,7 +258,9 @@ impl Saving {
 
     /// Has the store forget the effects that nobody can repeat, if that is due.
     pub(super) fn forget_effects(&mut self, part: &HostPart, out: &mut Vec<RoomEffect>) {
-        let before = self.repeats.take_forgettable(part, self.schedule.is_some());
+        let before = self
+            .repeats
+            .take_forgettable(part, self.schedule.is_some() && !part.is_consistent());
         out.extend(before.map(|before| RoomEffect::Forget { before }));
     }
 

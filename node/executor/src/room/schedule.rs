@@ -43,19 +43,26 @@ impl Room {
         if self.life.is_over() {
             let next_ms = match self.mail.has_mail(part) {
                 true => self.post_due_ms(),
-                false => self.life.lingers_until_ms(),
+                false => self.life.lingers_until_ms().filter(|_| !self.is_holding()),
             };
-            return next_ms.into_iter().chain(self.life.due_ms(part)).min();
+            return [next_ms, self.life.due_ms(part), self.zone_due_ms()]
+                .into_iter()
+                .flatten()
+                .min();
         }
         let tick_ms = part.next_tick_ms().map(|due_ms| self.tick_pace.not_before(due_ms));
         let play_ms = part.next_timer_ms().into_iter().chain(tick_ms).min();
-        let save_ms = self.saving.schedule().and_then(|saves| saves.due_ms(part.event_no()));
+        let save_ms = self
+            .saving
+            .running_schedule(part)
+            .and_then(|saves| saves.due_ms(part.event_no()));
         let due = [
             play_ms.filter(|_| !part.is_finishing()),
             save_ms.filter(|_| !self.is_starting()),
             self.grace.due_ms(part),
             self.reservations.due_ms(part),
             self.post_due_ms(),
+            self.zone_due_ms(),
             self.upgrade_watch.due_ms(),
             self.audience.due_ms(&self.game),
         ];
@@ -77,6 +84,7 @@ impl Room {
         if is_due(self.post_due_ms()) {
             self.wake_post(now_ms, out);
         }
+        self.wake_zone(now_ms, out);
         self.life.report_end(now_ms, self.game.part(), out);
         if self.life.is_held_end_due(now_ms) {
             self.tell_end();
@@ -117,7 +125,7 @@ impl Room {
         if self.life.is_running()
             && !self.is_busy()
             && !self.is_starting()
-            && (self.saving.schedule()).is_some_and(|saves| saves.is_due(now_ms, event_no))
+            && (self.saving.running_schedule(self.game.part())).is_some_and(|saves| saves.is_due(now_ms, event_no))
         {
             self.save_now(now_ms, out);
         }
@@ -203,7 +211,8 @@ impl Room {
     /// end, or had the time to.
     pub fn is_done(&self, now_ms: u64) -> bool {
         self.life.lingers_until_ms().is_some_and(|until_ms| {
-            let waits = self.is_busy() || self.mail.has_mail(self.game.part()) || self.life.is_end_held();
+            let waits =
+                self.is_busy() || self.mail.has_mail(self.game.part()) || self.life.is_end_held() || self.is_holding();
             !waits && (now_ms >= until_ms || self.streams.iter().all(Stream::is_settled))
         })
     }
@@ -211,14 +220,19 @@ impl Room {
     /// Saves the match before its node stops, if it has changed since the last save.
     pub fn save_last(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         let event_no = self.game.part().event_no();
-        if self.life.is_running() && self.saving.schedule().is_some_and(|saves| saves.lacks(event_no)) {
+        if let Some(zone) = &mut self.zone {
+            zone.ledger.hurry();
+            out.extend(self.take_write(now_ms).map(RoomEffect::Ledger));
+        }
+        let saves = self.saving.running_schedule(self.game.part());
+        if self.life.is_running() && saves.is_some_and(|saves| saves.lacks(event_no)) {
             self.save_now(now_ms, out);
         }
     }
 
     /// Stores an image before the node stops, unless the last save was one. It also holds what `save` leaves out.
     pub fn save_last_image(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        if self.saving.schedule().is_some() && !self.saving.uses_images() {
+        if self.saving.running_schedule(self.game.part()).is_some() && !self.saving.uses_images() {
             self.save_image(now_ms, out);
         }
     }
@@ -269,16 +283,20 @@ impl Room {
     /// The database has lost writes, so the match is saved again although nothing may have happened in it.
     pub fn doubt_saves(&mut self) {
         self.saving.doubt();
+        self.renew_ledger(true);
     }
 
     /// Whether the match is being saved, and how.
     pub fn save_health(&self) -> SaveHealth {
-        self.saving.health()
+        SaveHealth {
+            waiting: self.waiting.why(),
+            ..self.saving.health()
+        }
     }
 
     /// Whether [`Room::save_health`] has changed since the last call.
     pub fn take_save_health_changed(&mut self) -> bool {
-        self.saving.take_health_changed()
+        self.saving.take_health_changed() | self.waiting.take_changed()
     }
 
     /// When the next timer of a match without ticks is due.

@@ -45,6 +45,8 @@ pub(super) struct Transfers {
     routes: BTreeMap<MatchId, (NodeLife, u64)>,
     /// Connections that wait to be told where their player is.
     followers: BTreeMap<PlayerId, Follower>,
+    /// Why the transfers of players were refused, until their connections are told.
+    refusals: BTreeMap<PlayerId, String>,
 }
 
 /// A player who has arrived.
@@ -81,6 +83,7 @@ impl Transfers {
         self.expected.remove(&seat);
         self.arrivals.remove(&seat);
         self.followers.remove(&player);
+        self.refusals.remove(&player);
     }
 
     /// Keeps a connection whose player is on the way, until [`Transfers::take_follower`].
@@ -90,6 +93,18 @@ impl Transfers {
 
     pub(super) fn take_follower(&mut self, player: PlayerId) -> Option<Follower> {
         self.followers.remove(&player)
+    }
+
+    /// Keeps the reason for the player's connection. It may never come, so all are forgotten when there are many.
+    pub(super) fn note_refusal(&mut self, player: PlayerId, reason: String) {
+        if self.refusals.len() >= ROUTES_MAX {
+            self.refusals.clear();
+        }
+        self.refusals.insert(player, reason);
+    }
+
+    pub(super) fn take_refusal(&mut self, player: PlayerId) -> Option<String> {
+        self.refusals.remove(&player)
     }
 
     /// Notes the owner and the epoch of a match that has taken a player from here.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use rookery_executor::executor::Origin;
+use rookery_protocol::Digest;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::matches::part::HostPart;
 use rookery_runtime::wasm::{Image, Module};
@@ -30,7 +31,7 @@ impl Matches {
         let image = image.map_err(|error| unreadable(&error))?;
         let module = match image.module() == row.digest {
             true => module.clone(),
-            false => self.take_upgrade_back(row, &image).await?,
+            false => self.take_upgrade_back(row, image.module()).await?,
         };
         tracing::info!(target = %row.id, name = row.name, event = stored.event, incarnation = row.incarnation, "a match goes on from its stored image");
         let origin = Origin::Image {
@@ -40,14 +41,14 @@ impl Matches {
         self.put_on_thread(row, module, origin).await
     }
 
-    /// An upgrade after the last save is lost like the other events since. Returns the version of the image.
-    async fn take_upgrade_back(&self, row: &MatchRow, image: &Image) -> Result<Module, Refusal> {
-        let module = self.modules().load(image.module(), Purpose::RunningMatch).await?;
+    /// An upgrade after the last save is lost like the other events since. Returns the version of the image, which has this digest.
+    pub(super) async fn take_upgrade_back(&self, row: &MatchRow, digest: Digest) -> Result<Module, Refusal> {
+        let module = self.modules().load(digest, Purpose::RunningMatch).await?;
         let pin = Pin {
             id: row.id,
             epoch: row.configuration.epoch,
             from: row.digest,
-            to: image.module(),
+            to: digest,
         };
         let pinned = self.context.store().pin_to_image(&pin).await;
         if !pinned.map_err(|error| unavailable(&error))? {

@@ -7,7 +7,7 @@ use rookery_executor::executor::EffectOf;
 use rookery_hosting::commits;
 use rookery_hosting::recordings::notes::RecordingNote;
 use rookery_protocol::{MatchId, PlayerId};
-use rookery_runtime::matches::effect::Effect;
+use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_store::{Change, Committed, Expect, Line, Rejection, ValueChange, ValueKey, is_storable};
 
 use super::Effects;
@@ -56,7 +56,11 @@ impl Effects {
             Some(note) => (None, Ok(Job::Note(note))),
             None => (
                 wanted.effect.request(),
-                self.job((wanted.match_id, wanted.is_private), &wanted.module, wanted.effect),
+                self.job(
+                    (wanted.match_id, wanted.is_private),
+                    &wanted.module,
+                    (wanted.id, wanted.effect),
+                ),
             ),
         };
         let job = job.unwrap_or_else(Job::Refuse);
@@ -76,7 +80,12 @@ impl Effects {
         }
     }
 
-    fn job(&self, (match_id, is_private): (MatchId, bool), module: &str, effect: Effect) -> Result<Job, &'static str> {
+    fn job(
+        &self,
+        (match_id, is_private): (MatchId, bool),
+        module: &str,
+        (id, effect): (EffectId, Effect),
+    ) -> Result<Job, &'static str> {
         let served = |service| self.context.check_service(service).map_err(|_| "unavailable");
         let namespace = self.context.config().namespace(module);
         Ok(match effect {
@@ -121,7 +130,7 @@ impl Effects {
                 }))
             }
             Effect::Backend { json, at_ms, .. } if requests::Way::of(&json) == requests::Way::Commit => {
-                match commits::read(self.context.config(), (match_id, module), &json, at_ms) {
+                match commits::read(self.context.config(), (match_id, module), id, &json, at_ms) {
                     Ok(commit) => Job::Write(Change::Commit(Box::new(commit))),
                     Err(rejection) => {
                         self.note(match_id, &Committed::Refused(rejection.clone()));

@@ -114,7 +114,7 @@ pub fn name(world: &str, zone: &str) -> String {
 /// The names of all zones.
 pub fn names(worlds: &BTreeMap<String, World>) -> Vec<String> {
     let of_world = |(world, rules): (&String, &World)| -> Vec<String> {
-        rules.zones.keys().map(|zone| name(world, zone)).collect()
+        rules.standing_zones().map(|(zone, _)| name(world, zone)).collect()
     };
     worlds.iter().flat_map(of_world).collect()
 }
@@ -126,8 +126,7 @@ pub fn assemble(worlds: &BTreeMap<String, World>, facts: &Facts) -> Vec<WorldOve
         .map(|(world, rules)| WorldOverview {
             world: world.clone(),
             zones: rules
-                .zones
-                .iter()
+                .standing_zones()
                 .map(|(zone, wanted)| {
                     let name = name(world, zone);
                     let row = facts.rows.get(&name).cloned();

@@ -1,5 +1,5 @@
 //! The driver of placement: while this node leads, it reads the state of
-//! all zones and nodes once a second, and performs the machine's orders.
+//! all zones and nodes once a second, and performs the machine's orders. Every node has its own zones follow their worlds' settings as often.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use rookery_base::clock::boot_ms;
 use rookery_cluster::facts::{region_of, store_distance_of};
 use rookery_config::GameSettings;
 use rookery_gossip::{MemberState, Members};
-use rookery_protocol::client::Payload;
+use rookery_hosting::zones::params_of;
 use rookery_protocol::peer::MoveCause;
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 use rookery_store::{MatchStatus, Sign, ZoneRow};
@@ -67,6 +67,13 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
             }
             () = worlds.wake.notified() => rows = None,
             is_unchanged = next_round(&worlds, &settings, rows.as_ref()) => rows = rows.filter(|_| is_unchanged),
+        }
+        if settings
+            .worlds
+            .values()
+            .any(|world| world.consistent || world.has_patterns())
+        {
+            worlds.matches.executor().follow_worlds(worlds.matches.world_rules());
         }
         if let Some(digest) = &digest {
             warn_of_others(&worlds, digest, &mut differing);
@@ -134,7 +141,7 @@ async fn situation(worlds: &Arc<Worlds>, settings: &GameSettings, known: &mut Op
     };
     let mut zones = BTreeMap::new();
     for (world, rules) in &settings.worlds {
-        for (zone, wanted) in &rules.zones {
+        for (zone, wanted) in rules.standing_zones() {
             let why_not = unready.get(&wanted.module).cloned();
             zones.insert(overview::name(world, zone), WantedZone { why_not });
         }
@@ -280,13 +287,9 @@ async fn place(worlds: &Arc<Worlds>, name: &str, on: NodeLife) -> Result<MatchId
         .split_once('/')
         .and_then(|(world, zone)| settings.worlds.get(world)?.zones.get(zone))
         .ok_or("it is not in the configuration")?;
-    let params = match &wanted.params {
-        serde_json::Value::Null => Payload::Absent,
-        params => Payload::Json(params.to_string().into()),
-    };
     let created = worlds
         .matches
-        .create_zone(name.to_owned(), &wanted.module, params, on)
+        .create_zone(name.to_owned(), &wanted.module, params_of(wanted), on)
         .await;
     created.map_err(
         |refusal| match refusal.details.get("reason").and_then(|reason| reason.as_str()) {

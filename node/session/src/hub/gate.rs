@@ -1,12 +1,14 @@
-//! Calls the gate `join` for a link, in a task and under the share of the player who joins.
+//! Calls the gate `join` or the entry of a world for a link, in a task and under the share of the player who joins.
 
 use std::sync::Arc;
 
 use rookery_base::share;
+use rookery_protocol::MatchId;
 use rookery_protocol::error::Refusal;
 
 use super::Hub;
 use crate::Session;
+use crate::link::SeatRequest;
 use crate::listener::GateQuestion;
 
 impl Hub {
@@ -25,5 +27,16 @@ impl Hub {
             }
         }));
         Ok(())
+    }
+
+    /// Has the entry of its world answer a join of this zone.
+    pub(crate) fn enter_zone(self: &Arc<Self>, request: SeatRequest<Session>, match_id: MatchId, zone: &str) {
+        match request.session.share().request() {
+            Ok(payer) => {
+                let entering = self.services().enter_zone(request, match_id, zone.to_owned());
+                self.context().spawn(payer.run(entering));
+            }
+            Err(refusal) => request.refuse(match_id, refusal),
+        }
     }
 }

@@ -129,6 +129,7 @@ impl Hub {
             session,
             id: None,
             options: JoinOptions {
+                place: None,
                 role,
                 ctx: WirePayload::Absent,
                 moved_from: Some(from),

@@ -43,7 +43,7 @@ impl Hub {
 
     /// Asks the owner of a match whether the player has a seat in it. If the directory's answer is stale, the owner
     /// that the store names is asked.
-    async fn standing(&self, match_id: MatchId, player: PlayerId) -> Answer {
+    pub async fn standing(&self, match_id: MatchId, player: PlayerId) -> Answer {
         if let Some(standing) = self.matches().executor().standing(match_id, player).await {
             return Answer::Standing(standing);
         }

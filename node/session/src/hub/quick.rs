@@ -144,6 +144,7 @@ impl Hub {
             ));
         }
         let options = JoinOptions {
+            place: None,
             role: JoinRole::Player,
             ctx: request.ctx,
             moved_from: None,

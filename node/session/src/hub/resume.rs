@@ -30,6 +30,7 @@ impl Hub {
             session: Arc::clone(session),
             id: None,
             options: JoinOptions {
+                place: None,
                 role: JoinRole::Player,
                 ctx: WirePayload::Absent,
                 moved_from: None,

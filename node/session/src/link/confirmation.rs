@@ -45,6 +45,7 @@ impl Confirmation {
             | Item::Step(_)
             | Item::Snapshot(_) => {}
             Item::Refused { .. }
+            | Item::Returned { .. }
             | Item::AskGate { .. }
             | Item::Dismissed { .. }
             | Item::Contested { .. }

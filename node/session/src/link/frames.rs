@@ -131,6 +131,7 @@ impl<L: Listener> MatchLink<L> {
             }
             Item::Resend { seat, n } => self.input_missing(now_ms, seat, n, from, uplink),
             Item::Refused { req, refusal } => self.refuse_pending(req, refusal),
+            Item::Returned { req, reason } => self.tell_returned(req, reason),
             Item::AskPassword { req, hash } => self.ask_password(req, hash),
             Item::AskGate { req, gated } => self.ask_gate(req, *gated),
             Item::Dismissed { req, dismissal } => self.dismiss(req, *dismissal),

@@ -5,9 +5,9 @@
 use std::sync::Arc;
 
 use rookery_protocol::client::{JoinRole, ResumedMatch, Role, ServerMessage};
-use rookery_protocol::error::Refusal;
+use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::Attachment;
-use rookery_protocol::peer::admission::{GateVerdict, JoinTerms};
+use rookery_protocol::peer::admission::{GateVerdict, JoinTerms, PlaceTicket, zone_that_needs_place};
 use rookery_protocol::peer::seats::Via;
 use rookery_protocol::peer::{Asked, JoinRequest, Returning, UpBody, WirePayload};
 use rookery_protocol::{MatchId, Seat, SessionId};
@@ -104,6 +104,17 @@ impl<L: Listener> Pending<L> {
 
     fn send_refusal(self, match_id: MatchId, refusal: Refusal) {
         let since = self.returning().map(|returning| returning.seq);
+        if let Some(zone) = zone_that_needs_place(&refusal).filter(|_| !self.keeps_seat())
+            && let PendingKind::Join(options @ JoinOptions { place: None, .. }) = self.kind
+        {
+            let request = SeatRequest {
+                session: self.session,
+                id: self.id,
+                options,
+                reply: self.reply,
+            };
+            return L::enter_zone(request, match_id, zone);
+        }
         match self.reply {
             // The receiver is gone when the session is closed.
             Some(reply) => drop(reply.send(Err(refusal))),
@@ -130,6 +141,8 @@ pub struct JoinOptions {
     pub password: Option<String>,
     /// The search that has led to the match.
     pub via: Option<Via>,
+    /// Set by the entry of a world. Any other join that a zone sends there is passed on to it.
+    pub place: Option<PlaceTicket>,
 }
 
 /// A session asks for a seat in a match.
@@ -264,6 +277,7 @@ impl<L: Listener> MatchLink<L> {
         local.flush_ack(self.match_id);
         local.refuse_waiting(&not_joined());
         let options = JoinOptions {
+            place: None,
             role: match local.role {
                 Role::Spectator => JoinRole::Spectator,
                 Role::Player | Role::Bot => JoinRole::Player,
@@ -288,6 +302,15 @@ impl<L: Listener> MatchLink<L> {
             kick_reason,
         };
         self.add_pending(pending, uplink);
+    }
+
+    /// Tells a client whose player has come back why their transfer was refused.
+    pub(super) fn tell_returned(&self, req: u64, reason: String) {
+        if let Some(pending) = self.pending.get(&req) {
+            let refusal = Refusal::new(ErrorCode::MatchRefused, "the transfer was refused");
+            let refusal = refusal.with("match", self.match_id.to_string()).with("reason", reason);
+            pending.session.refuse(None, refusal);
+        }
     }
 
     /// Stops asking where the session's player is, because it is known now. Returns the match that they left, as the
@@ -396,6 +419,7 @@ impl<L: Listener> MatchLink<L> {
                     is_unlocked: pending.is_unlocked,
                     is_aborted: session.has_aborted(pending.id),
                     via: options.via.clone(),
+                    place: Some(options.place.unwrap_or(PlaceTicket::Unread)),
                 }),
             })),
             PendingKind::Leave { seat, number } => UpBody::Leave {
@@ -431,6 +455,13 @@ impl<L: Listener> MatchLink<L> {
         self.detaching.retain(|_, detaching| now_ms < detaching.until_ms);
         let silent = |sent_at_ms: u64| now_ms >= sent_at_ms + RESEND_AFTER_MS;
         for (req, pending) in self.pending.iter().filter(|(_, pending)| silent(pending.sent_at_ms)) {
+            if let Some(target) = pending
+                .moved_from()
+                .filter(|_| pending.sent_at_ms < pending.asked_at_ms + RESEND_AFTER_MS)
+            {
+                let why = "transfer".to_owned();
+                pending.session.send(None, &ServerMessage::MatchWaiting { target, why });
+            }
             self.send_pending(now_ms, *req, pending, uplink);
         }
         for (req, detaching) in self

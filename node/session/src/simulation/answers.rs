@@ -35,6 +35,7 @@ impl Asking {
 
     fn join(&mut self, id: Option<i64>) {
         let options = JoinOptions {
+            place: None,
             role: JoinRole::Player,
             ctx: WirePayload::Absent,
             moved_from: None,

@@ -350,6 +350,7 @@ impl World {
             session,
             id,
             options: JoinOptions {
+                place: None,
                 role: JoinRole::Player,
                 ctx: WirePayload::Absent,
                 moved_from: None,

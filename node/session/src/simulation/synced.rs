@@ -345,6 +345,7 @@ impl Game {
             session: Arc::clone(&socket),
             id: None,
             options: JoinOptions {
+                place: None,
                 role: JoinRole::Player,
                 ctx: WirePayload::Absent,
                 moved_from: None,

@@ -164,6 +164,7 @@ impl TabSimulation {
             session,
             id: None,
             options: JoinOptions {
+                place: None,
                 role: JoinRole::Player,
                 ctx: WirePayload::Absent,
                 moved_from: None,

@@ -120,7 +120,10 @@ fn every_event() -> Vec<Event> {
             module: Some("zone".into()),
             seat: Some(3),
         },
-        Event::Return { traveller: traveller() },
+        Event::Return {
+            traveller: traveller(),
+            messages: vec![Bytes::from_static(b"1")],
+        },
         Event::Answer {
             request: 1,
             effect: Some(effect),

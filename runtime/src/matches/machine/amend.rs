@@ -33,7 +33,11 @@ impl Match {
             host.part.random.jump();
         }
         if let Some(stamp) = amendment.refused.filter(|stamp| host.part.note_mail(stamp)) {
-            host.part.note_refusal(&stamp);
+            host.part.note_refusal(&stamp, amendment.refused_because.as_deref());
+        }
+        host.part.start.is_consistent |= amendment.becomes_consistent;
+        if let Some(seat) = amendment.abandons {
+            host.part.departures.abandon(seat);
         }
         if let Some((seat, n)) = amendment.skipped_input {
             host.part.seats.note_input(seat, n);

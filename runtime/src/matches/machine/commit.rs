@@ -55,6 +55,9 @@ impl Match {
             host.part.expire_outputs();
         }
         host.post_effects(&mut applied.effects);
+        if let Some(leaver) = host.call.leaver.take() {
+            (host.part).note_departure(leaver, applied.failure.is_some(), &applied.effects);
+        }
         let depth = host.call.depth + 1;
         host.part.pending.extend(
             host.call
@@ -69,10 +72,17 @@ impl Match {
         if let Some(outcome) = host.call.finished.take() {
             host.part.finishing.get_or_insert(Finishing::Finished { outcome });
         }
+        if self.state == State::Running
+            && let Some(event) = host.part.next_last_leave()
+        {
+            applied.follow_ups.push(event.clone());
+            host.part.pending.push_back(FollowUp { depth: 0, event });
+        }
         // A player whose transfer is refused returns to this match. So it ends only when all transfers are settled.
         if self.state == State::Running
             && let Some(finishing) = &host.part.finishing
             && !host.part.has_open_transfers()
+            && !host.part.has_open_departures()
         {
             applied.ended = Some(match finishing.clone() {
                 Finishing::Finished { outcome } => Ending::Finished { outcome },

@@ -1,4 +1,4 @@
-//! Copies of a match on other nodes. The original hands out the records of its events. A copy begins with the base of
+//! Copies of a match on other nodes and in the store. The original hands out the records of its events. A copy begins with the base of
 //! the original's history, and follows these records.
 //!
 //! Invariant: a copy that has followed all records has the state of the original, and a history of its own.
@@ -34,11 +34,35 @@ impl Match {
 
     /// Takes these records, as an encoded journal.
     pub fn take_uncopied(&mut self) -> Option<Bytes> {
-        let (event_no, now_ms) = (self.part().event_no(), self.part().now_ms());
-        let uncopied = self.uncopied.as_mut()?;
-        let encoded = uncopied.encode();
-        uncopied.restart(event_no, now_ms, BUFFER_BYTES);
-        Some(encoded.into())
+        Some(take(self.uncopied.as_mut()?, &self.instance.state().part))
+    }
+
+    /// Keeps the records of all events from now on for the store, in place of those that were kept. An upgrade ends that.
+    pub fn begin_storing(&mut self) {
+        self.unstored = Some(Box::new(Journal::after(self.part().event_no(), self.part().now_ms())));
+    }
+
+    pub fn end_storing(&mut self) {
+        self.unstored = None;
+    }
+
+    /// The records that were not taken for the store yet.
+    pub fn unstored(&self) -> Option<&Journal> {
+        self.unstored.as_deref()
+    }
+
+    /// Takes these records, as an encoded journal.
+    pub fn take_unstored(&mut self) -> Option<Bytes> {
+        Some(take(self.unstored.as_mut()?, &self.instance.state().part))
+    }
+
+    /// Makes a copy that may lack the original's last events a new incarnation. One that is over stays as it is, since it has no further outputs.
+    pub fn reincarnate(&mut self, incarnation: u32, unix_now_ms: u64) {
+        if self.is_running() {
+            self.host().part = self.part().clone().resumed(incarnation, unix_now_ms);
+            self.keep_history();
+            self.renew_base();
+        }
     }
 
     /// Creates a copy from the base of a match's history. Without an image, the guest is a fresh instance.
@@ -81,4 +105,10 @@ impl Match {
         let state = self.part().state().map_or(0, Replica::bytes);
         image.map_or(0, Image::bytes) + self.part().ring.bytes() + self.part().published.bytes() + state
     }
+}
+
+fn take(journal: &mut Journal, part: &HostPart) -> Bytes {
+    let encoded = journal.encode();
+    journal.restart(part.event_no(), part.now_ms(), BUFFER_BYTES);
+    encoded.into()
 }

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use rookery_protocol::Seat;
 
 use super::{CallMode, Match, State};
-use crate::matches::effect::EffectId;
+use crate::matches::effect::{Effect, EffectId};
 use crate::matches::event::{Attachment, EndReason, Entry, Event, Topic};
 use crate::matches::output::{Body, Output};
 use crate::matches::part::StartRecord;
+use crate::matches::refusal;
 use crate::wasm::Failure;
 use crate::wasm::host::bindings;
 
@@ -114,7 +115,7 @@ impl Match {
                 module,
                 seat: _,
             } => self.arrive(stamp, traveller, module.as_deref()),
-            Event::Return { traveller } => self.take_back(traveller),
+            Event::Return { traveller, messages } => self.take_back(traveller, messages),
             Event::Addressed { effect, to } => match self.host().part.post(*effect, *to) {
                 true => CallResult::Done,
                 false => CallResult::Stale,
@@ -216,6 +217,8 @@ impl Match {
     }
 
     fn answer(&mut self, request: u32, effect: Option<EffectId>, outcome: &Result<Vec<Entry>, String>) -> CallResult {
+        let host = self.host();
+        host.call.leaver = effect.and_then(|effect| host.part.take_leaver(effect));
         let settled = match effect {
             Some(effect) => match self.host().part.settle(effect) {
                 Some(settled) => Some(settled),
@@ -223,12 +226,17 @@ impl Match {
             },
             None => None,
         };
+        if let (Some(Effect::Transfer { seat, .. }), Err(error)) = (&settled, outcome)
+            && refusal::has_reason(error)
+        {
+            self.host().call.returning = Some((*seat, Vec::new()));
+        }
         let back = settled
             .filter(|_| outcome.is_err())
             .and_then(|settled| settled.traveller());
         let outcome = match outcome {
             Ok(entries) => Ok(entries.iter().map(guest_entry).collect::<Vec<_>>()),
-            Err(error) => Err(error.clone()),
+            Err(error) => Err(refusal::for_guest(error, self.module.manifest()).to_owned()),
         };
         let outcome = outcome.as_ref().map(Vec::as_slice).map_err(String::as_str);
         let answered = self.call_guest(|guest, store| guest.call_answer(store, request, outcome));
@@ -238,7 +246,9 @@ impl Match {
             if answered.is_err() {
                 host.roll_back();
             }
-            host.call.follow_ups.push(Event::Return { traveller });
+            let returning = host.call.returning.take().filter(|_| answered.is_ok());
+            let messages = returning.map(|(_, messages)| messages).unwrap_or_default();
+            host.call.follow_ups.push(Event::Return { traveller, messages });
             host.call.host_follow_ups = host.call.follow_ups.len();
         }
         answered.into()

@@ -1,8 +1,9 @@
-//! Events that seat players or free their seats: joins, transfers from other matches, returns and leaves.
+//! Events that seat players: joins, transfers from other matches, and returns.
 
 use std::sync::Arc;
 
-use rookery_protocol::client::{Departure, LeaveReason, Role};
+use bytes::Bytes;
+use rookery_protocol::client::Role;
 use rookery_protocol::{MatchId, PlayerId, Seat};
 
 use super::Match;
@@ -78,19 +79,25 @@ impl Match {
             }
         };
         // A player who was not seated because the guest failed goes back too.
-        if let CallResult::Refused(_) | CallResult::Failed(_) = call_result {
-            self.host().part.note_refusal(stamp);
+        match &call_result {
+            CallResult::Refused(reason) => self.host().part.note_refusal(stamp, Some(reason)),
+            CallResult::Failed(_) => self.host().part.note_refusal(stamp, Some("the target's `join` failed")),
+            CallResult::Done | CallResult::Stale | CallResult::Ended(_) | CallResult::Saved(_) => {}
         }
         call_result
     }
 
-    /// Seats a player whose transfer to another match was refused.
-    pub(super) fn take_back(&mut self, traveller: &TransferredPlayer) -> CallResult {
+    /// Seats a player whose transfer to another match was refused, and gives them the `messages` about it.
+    pub(super) fn take_back(&mut self, traveller: &TransferredPlayer, messages: &[Bytes]) -> CallResult {
         let seat = self.part().next_seat;
         let (team, own) = (traveller.team, self.part().start().match_id);
         let state = transferred_seat(traveller, team);
         match self.seat_player(seat, state.clone(), &traveller.ctx, origin(own, None)) {
-            CallResult::Done | CallResult::Refused(_) => self.signal_if_away(seat, traveller),
+            CallResult::Done | CallResult::Refused(_) => {
+                let to_seat = |data: &Bytes| (Audience::One(seat), Body::Data { data: data.clone() });
+                self.host().call.outputs.extend(messages.iter().map(to_seat));
+                self.signal_if_away(seat, traveller)
+            }
             // No other match has this player, so they are seated here although the match logic does not know it.
             CallResult::Failed(failure) => {
                 self.give_seat(seat, state);
@@ -102,39 +109,6 @@ impl Match {
             }
             other => other,
         }
-    }
-
-    pub(super) fn leave(&mut self, seat: Seat, reason: LeaveReason) -> CallResult {
-        let host = self.host();
-        let Some(state) = host.part.seats.remove(seat) else {
-            return CallResult::Stale;
-        };
-        host.part.published.remove_seat(seat);
-        if reason == LeaveReason::TimedOut {
-            host.part.note_lapse(seat, &state);
-        }
-        if reason == LeaveReason::Transferred && state.attachment.is_some() {
-            host.call.outputs.push((Audience::One(seat), Body::Transferring));
-        }
-        let left = vec![Departure { seat, reason }];
-        host.send_to_others(
-            seat,
-            Body::Players {
-                joined: Vec::new(),
-                left,
-                away: Vec::new(),
-                back: Vec::new(),
-            },
-        );
-        let reason = match reason {
-            LeaveReason::Left => bindings::LeaveReason::Left,
-            LeaveReason::TimedOut => bindings::LeaveReason::TimedOut,
-            LeaveReason::Kicked => bindings::LeaveReason::Kicked,
-            LeaveReason::Transferred => bindings::LeaveReason::Transferred,
-            LeaveReason::Ended => bindings::LeaveReason::Ended,
-        };
-        self.call_guest(|guest, store| guest.call_leave(store, seat, reason))
-            .into()
     }
 
     /// Assigns a seat and calls the guest's `join`. The caller handles a refusal. `extra` has the [`origin`] of a player

@@ -4,7 +4,7 @@
 //!
 //! The time that an undo takes is bounded by the length of the journal: a new base is made before too much was played
 //! since the last one (`History`). It depends on how much memory the guest has changed: some 100 ms for 64 MiB that do
-//! not compress. A match whose undoing took more than a second of a minute is not continued.
+//! not compress. A match whose undoing took more than a second of a minute is not continued, unless it is a consistent zone.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -141,7 +141,7 @@ impl Match {
         }
         let now_ms = self.part().now_ms;
         // A match that has ended is still saved, and a replay must come to the same.
-        if self.state != State::Ended && self.undo_time.is_used_up(now_ms) {
+        if self.state != State::Ended && !self.part().is_consistent() && self.undo_time.is_used_up(now_ms) {
             applied.given_up.get_or_insert(GivenUp::TooSlow);
             self.state = State::Failed;
             return;

@@ -82,7 +82,8 @@ impl Match {
     /// Why not.
     pub fn may_upgrade(&self, module: &Module) -> Result<(), NotUpgraded> {
         let (start, manifest) = (&self.part().start, module.manifest());
-        if self.state != State::Running || self.part().is_finishing() {
+        // A consistent zone may need a version whose `leave` works before it can end.
+        if self.state != State::Running || self.part().is_finishing() && !start.is_consistent {
             return Err(NotUpgraded::Over);
         }
         if start.module != manifest.name {
@@ -95,7 +96,7 @@ impl Match {
         if start.durability != manifest.durability {
             return Err(NotUpgraded::OtherPromise("durability"));
         }
-        if self.uncopied.is_some() && module.captures().is_err() {
+        if (self.uncopied.is_some() || start.is_consistent) && module.captures().is_err() {
             return Err(NotUpgraded::OtherPromise("image"));
         }
         Ok(())

@@ -29,6 +29,9 @@ pub struct Mark {
     pub last: u64,
     /// Numbers of the mail and the transfers that were refused, until the sender knows of it.
     pub refused: BTreeSet<u64>,
+    /// Why, for those that have a reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub reasons: BTreeMap<u64, String>,
     /// The event that received the last mail. The sender that has been silent longest is forgotten first.
     pub at_event: u64,
 }
@@ -61,6 +64,16 @@ impl HostPart {
         self.inbox.get(&sender).cloned().unwrap_or_default()
     }
 
+    /// The number of the last mail from a sender.
+    pub fn last_mail_from(&self, sender: MatchId) -> u64 {
+        self.inbox.get(&sender).map_or(0, |mark| mark.last)
+    }
+
+    /// The matches from which mail was received.
+    pub fn senders(&self) -> impl Iterator<Item = MatchId> {
+        self.inbox.keys().copied()
+    }
+
     /// Assigns a number to a mail whose target match is known. False if the mail is settled or has a number already.
     pub(crate) fn post(&mut self, effect: EffectId, to: MatchId) -> bool {
         if !self.outbox.contains_key(&effect) || self.posted.values().any(|posted| posted.effect == effect) {
@@ -75,6 +88,7 @@ impl HostPart {
     /// Removes a settled effect from the outbox.
     pub(crate) fn settle(&mut self, effect: EffectId) -> Option<Effect> {
         let settled = self.outbox.remove(&effect)?;
+        self.departures.settle(effect);
         if settled.is_mail() {
             self.posted.retain(|_, posted| posted.effect != effect);
         }
@@ -98,12 +112,16 @@ impl HostPart {
         mark.last = stamp.number;
         mark.at_event = self.event_no;
         mark.refused = mark.refused.split_off(&stamp.held);
+        mark.reasons = mark.reasons.split_off(&stamp.held);
         true
     }
 
     /// Marks a mail that was received as refused.
-    pub(crate) fn note_refusal(&mut self, stamp: &Stamp) {
-        self.inbox.entry(stamp.from).or_default().refused.insert(stamp.number);
+    pub(crate) fn note_refusal(&mut self, stamp: &Stamp, reason: Option<&str>) {
+        let mark = self.inbox.entry(stamp.from).or_default();
+        mark.refused.insert(stamp.number);
+        mark.reasons
+            .extend(reason.map(|reason| (stamp.number, reason.to_owned())));
     }
 
     /// The player's transfer that is under way.
@@ -116,12 +134,21 @@ impl HostPart {
             .map(|(id, _)| *id)
     }
 
+    /// The players who are being transferred from here, or are about to return.
+    pub fn travellers(&self) -> impl Iterator<Item = PlayerId> {
+        let leaving = self.outbox.values().filter_map(|effect| match effect {
+            Effect::Transfer { player, .. } => Some(*player),
+            _ => None,
+        });
+        leaving.chain(self.pending().filter_map(|event| match event {
+            Event::Return { traveller, .. } => Some(traveller.player),
+            _ => None,
+        }))
+    }
+
     /// Whether a player is being transferred from here, or is about to return.
     pub(crate) fn has_open_transfers(&self) -> bool {
-        self.outbox
-            .values()
-            .any(|effect| matches!(effect, Effect::Transfer { .. }))
-            || self.pending().any(|event| matches!(event, Event::Return { .. }))
+        self.travellers().next().is_some()
     }
 
     /// The match to which a player was transferred from here lately.

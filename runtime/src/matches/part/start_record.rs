@@ -40,6 +40,9 @@ pub struct StartRecord {
     /// The match has a password. Its hash is in the match's row alone, so no copy or recording has it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_locked: bool,
+    /// The match is a zone of a consistent world. A running zone becomes one by an amendment, and stays one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_consistent: bool,
 }
 
 impl StartRecord {
@@ -71,6 +74,7 @@ impl StartRecord {
             unix_start_ms,
             incarnation: 0,
             is_locked: false,
+            is_consistent: false,
         }
     }
 }

@@ -13,6 +13,7 @@ use super::LogLevel;
 use crate::matches::effect::Effect;
 use crate::matches::event::{Event, TrapKind};
 use crate::matches::output::{Audience, Body, PublishedValue};
+use crate::matches::part::Leaver;
 use crate::wasm::cpu_time::thread_cpu_time_at_most;
 use crate::wasm::trap::Failure;
 
@@ -46,6 +47,10 @@ pub(crate) struct Call {
     pub(crate) depth: u32,
     /// The match was empty when the event came.
     pub(crate) was_empty: bool,
+    /// The player of a zone whose `leave` this event is, or continues.
+    pub(crate) leaver: Option<Leaver>,
+    /// The former seat of a traveller who was refused, and what this event sends to it.
+    pub(crate) returning: Option<(Seat, Vec<Bytes>)>,
     /// The payload size of the outbox, with the effects of this call. Calculated on first use.
     pub(super) outbox_bytes: Option<usize>,
     /// Tests: the next call is aborted at its host call with this number.
@@ -91,6 +96,8 @@ impl Call {
             is_untimed: false,
             depth: 0,
             was_empty: false,
+            leaver: None,
+            returning: None,
             outbox_bytes: None,
             #[cfg(test)]
             abort_at: None,

@@ -37,6 +37,10 @@ impl bindings::rookery::game::room::Host for HostState {
         self.charge(data.len() + listed)?;
         self.check_payload("what was sent", &data)?;
         if let bindings::Audience::One(seat) = to {
+            if let Some((_, messages)) = self.call.returning.as_mut().filter(|(former, _)| *former == seat) {
+                messages.push(data.into());
+                return Ok(());
+            }
             self.check_seat(seat);
         } else if let bindings::Audience::Some(seats) = &to {
             let next_seat = self.part.next_seat;
@@ -271,13 +275,13 @@ impl bindings::rookery::game::mail::Host for HostState {
                 attachment,
                 away_since_ms,
                 ..
-            }) if !self.is_leaving(seat) => {
+            }) if !(self.is_leaving(seat) || self.part.is_consistent() && self.part.is_finishing()) => {
                 let is_away = away_since_ms.is_some();
                 Some((*player, name.clone(), *role, *team, attachment.clone(), is_away))
             }
             _ => None,
         };
-        // The seat is empty, or has a bot, which belongs to this match.
+        // The seat is empty, has a bot, which belongs to this match, or gets its `leave` because the zone ends.
         let Some((player, name, role, team, attachment, is_away)) = traveller else {
             return self.refuse_request(request, "refused");
         };

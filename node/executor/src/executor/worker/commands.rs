@@ -115,6 +115,22 @@ impl Worker {
                 }
             }
             EachMatch::HoldSeats => self.hold_seats(slot),
+            EachMatch::Worlds(worlds) => {
+                let owned = self.rooms[slot].as_deref();
+                let owned = owned.filter(|owned| owned.frozen.is_none() && !owned.is_blocked());
+                if let Some(room) = owned.map(|owned| &owned.room)
+                    && let Some(rules) = room
+                        .game()
+                        .part()
+                        .start()
+                        .name
+                        .as_deref()
+                        .and_then(|name| worlds.of(name))
+                    && room.differs_from(rules)
+                {
+                    self.finish_and_step(slot, |room, now_ms, out| room.follow_world(now_ms, rules, out));
+                }
+            }
             EachMatch::DoubtSaves => _ = self.step_room(slot, |room, _, _| room.doubt_saves()),
             EachMatch::SaveImage { wanted } => {
                 if !wanted.is_closed() {
@@ -328,6 +344,11 @@ impl Worker {
                         room.saved(written);
                         room.note_saved(now_ms, written);
                     });
+                }
+            }
+            ControlCommand::LedgerWritten { epoch, lost } => {
+                if let Some(slot) = slot {
+                    self.ledger_written(slot, epoch, lost.as_deref());
                 }
             }
             ControlCommand::Fenced { epoch } => {
@@ -579,7 +600,12 @@ impl Worker {
         let saved = self.finish_and_step(slot, |room, now_ms, out| {
             let before = out.len();
             room.save_last(now_ms, out);
-            let is_save = |effect: &RoomEffect| matches!(effect, RoomEffect::Save(_) | RoomEffect::SaveImage(_));
+            let is_save = |effect: &RoomEffect| {
+                matches!(
+                    effect,
+                    RoomEffect::Save(_) | RoomEffect::SaveImage(_) | RoomEffect::Ledger(_)
+                )
+            };
             out[before..].iter().any(is_save)
         });
         saved.unwrap_or(false)

@@ -20,7 +20,7 @@ use crate::executor::shard::{Listing, Shard};
 use crate::executor::waiting::Waiting;
 use crate::fence::Holds;
 use crate::primary::Primary;
-use crate::room::{BackupRule, Room, SavedState};
+use crate::room::{BackupRule, Room, RoomEffect, SavedState};
 use crate::throttle::Work;
 
 /// One match of a thread.
@@ -105,11 +105,12 @@ impl Owned {
             .replicating
             .as_ref()
             .and_then(|replicating| replicating.waits_for());
+        let waits = waits.or(self.room.save_health().waiting.map(|_| "mail"));
         view.waits = self.paused_for.or(waits).map(str::to_owned);
         // Whoever reads `ended` may count on the match's last writes.
         if self.room.match_end().is_some() && self.room.is_open() {
             let is_held = self.primary().is_some_and(|primary| !primary.is_settled());
-            if is_held || self.writes.has_effects() {
+            if is_held || self.writes.has_effects() || self.room.is_holding() {
                 view.status = "running".into();
                 view.waits
                     .get_or_insert(if is_held { "backup" } else { "store" }.into());
@@ -117,6 +118,14 @@ impl Owned {
         }
         view.backup = self.backup().map(|backup| backup.name.clone());
         view
+    }
+
+    /// Takes the effects out that wait for the store or the backup, and adds those that the store has cleared.
+    pub(super) fn hold(&mut self, now_ms: u64, effects: &mut Vec<RoomEffect>) {
+        self.room.hold(now_ms, effects);
+        if let Some(replicating) = &mut self.replicating {
+            replicating.primary.hold(&self.room, effects);
+        }
     }
 
     /// Whether the match may neither send nor take events: it is frozen, or held under a lease that has lapsed.

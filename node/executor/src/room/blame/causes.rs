@@ -58,7 +58,7 @@ impl Causes {
 pub(in crate::room) fn actor_of(event: &Event, part: &HostPart) -> Option<PlayerId> {
     match event {
         Event::Join { occupant, .. } => Some(occupant.player),
-        Event::Arrive { traveller, .. } | Event::Return { traveller } => Some(traveller.player),
+        Event::Arrive { traveller, .. } | Event::Return { traveller, .. } => Some(traveller.player),
         Event::Message { seat, .. }
         | Event::LaggedMessage { seat, .. }
         | Event::Resync { seat, .. }

@@ -46,9 +46,14 @@ pub(in crate::room) fn refusal_of(game: &Match, kin: &Kin, message: &MailMessage
     };
     let from = message.from;
     let line = format!("{what} from {from} is refused: the manifest accepts only its namespace, and {why}");
-    let amendment = Amendment {
+    Some((refusal(message, "the target accepts only its namespace"), line))
+}
+
+/// The event that refuses a message without a call of the match logic.
+pub(in crate::room) fn refusal(message: &MailMessage, reason: &str) -> Event {
+    Event::Amend(Box::new(Amendment {
         refused: Some(stamp_of(message)),
+        refused_because: Some(reason.to_owned()),
         ..Amendment::default()
-    };
-    Some((Event::Amend(Box::new(amendment)), line))
+    }))
 }

@@ -127,6 +127,7 @@ fn finished_with_mail() -> (Room, Receipt) {
     room.found(0, "post", Ok(post), &mut out);
     assert!(room.match_end().is_some() && !has_end(&out));
     let receipt = Receipt {
+        reasons: Vec::new(),
         from: post,
         to: room.id(),
         last: 1,

@@ -97,6 +97,7 @@ fn mail_that_may_have_arrived_gets_no_error() {
     assert_eq!(fates, [Fate::Failed("no_target"), Fate::Settled]);
 
     let receipt = Receipt {
+        reasons: Vec::new(),
         from: MatchId::from_u128(8),
         to: MatchId::from_u128(7),
         last: 4,

@@ -208,6 +208,7 @@ fn who_is_not_let_in_because_the_match_logic_failed_can_try_again_and_goes_back_
     assert_eq!((part.next_seat, part.last_seq()), (before.next_seat, before.last_seq()));
     // A player who returns from a transfer is seated although the match logic failed: no other match has them.
     stage.apply(Event::Return {
+        messages: Vec::new(),
         traveller: traveller(b"!"),
     });
     assert!(matches!(stage.record().outcome, Outcome::Trapped(_)));

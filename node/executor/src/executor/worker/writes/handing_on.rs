@@ -1,10 +1,11 @@
 //! The thread's part in the writes of its rooms: it hands them on, and takes the store's answers.
 
-use rookery_protocol::MatchId;
 use rookery_protocol::client::LastCommits;
+use rookery_protocol::{MatchId, PlayerId};
 use rookery_runtime::matches::effect::EffectId;
 
 use crate::executor::worker::Worker;
+use crate::room::RoomEffect;
 
 impl Worker {
     /// Hands on the effects of a room that may leave, or its end if none is left.
@@ -29,6 +30,31 @@ impl Worker {
             self.callbacks
                 .match_over(match_id, epoch, match_end, ending.save.take(), commits);
         }
+    }
+
+    /// Begins the write of a zone that is due. There is at most one for all events of a pass.
+    pub(in crate::executor::worker) fn write_ledger(&mut self, slot: usize) {
+        let Some(Some(owned)) = self.rooms.get_mut(slot) else {
+            return;
+        };
+        let now_ms = owned.match_ms(self.clock.as_micros() as u64);
+        if let Some(write) = owned.room.take_write(now_ms) {
+            let mut effects = vec![RoomEffect::Ledger(write)];
+            owned.hold(now_ms, &mut effects);
+            self.perform(slot, &mut effects);
+        }
+    }
+
+    /// The store has answered a write of a zone under this epoch. What has waited for it leaves.
+    pub(in crate::executor::worker) fn ledger_written(&mut self, slot: usize, epoch: u64, lost: Option<&[PlayerId]>) {
+        let Some(owned) = self.rooms[slot].as_mut().filter(|owned| owned.first_epoch <= epoch) else {
+            return;
+        };
+        let (now_ms, mut effects) = (owned.match_ms(self.clock.as_micros() as u64), Vec::new());
+        owned.room.written(now_ms, lost);
+        owned.hold(now_ms, &mut effects);
+        self.perform(slot, &mut effects);
+        self.touch(slot);
     }
 
     /// An effect was performed. A swap or the match's end may wait for that, also while the room does not take the answer.

@@ -1,0 +1,334 @@
+//! The places of a zone's players in their world: which are to be claimed, taken and freed.
+//!
+//! Pure. Nothing here is part of the match: each owner begins with the places of all whom the match holds, and frees the rest.
+//! Invariants: a newcomer is seated only with a place. A place is freed only when the match does not hold its player, and the writes up to
+//! their leaving are done.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rookery_protocol::client::Role;
+use rookery_protocol::peer::MailMessage;
+use rookery_protocol::{MatchId, NodeLife, PlayerId};
+use rookery_runtime::matches::effect::Effect;
+use rookery_runtime::matches::part::HostPart;
+use rookery_store::{PlaceChanges, Title};
+
+use crate::room::lifecycle::is_commit;
+
+/// How long a place is kept for a join. Its gateway repeats the join at once.
+const CLAIM_KEPT_MS: u64 = 5_000;
+
+/// A seated player whose place another zone has is removed after so many tries. That zone may have been restored too, and free it.
+const TRIES: u32 = 4;
+const TRY_AGAIN_MS: u64 = 1_000;
+
+/// Those who wait for one claim. Further ones are repeated by their senders.
+const WAITERS_MAX: usize = 4;
+
+/// Who waits for a claim.
+#[derive(Debug, Clone, PartialEq)]
+pub(in crate::room) enum Waiter {
+    Join {
+        gateway: NodeLife,
+        stream: u64,
+        req: u64,
+    },
+    /// A transfer from outside the world.
+    Mail {
+        from: NodeLife,
+        message: Box<MailMessage>,
+    },
+}
+
+/// What has become of a claim.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::room) enum Claimed {
+    Yes,
+    No,
+    NotYet,
+}
+
+#[derive(Debug, PartialEq)]
+enum Stage {
+    Wanted,
+    Writing,
+    Got { until_ms: u64 },
+}
+
+#[derive(Debug)]
+struct Claim {
+    title: Title,
+    stage: Stage,
+    waiters: Vec<Waiter>,
+}
+
+#[derive(Debug)]
+struct Gone {
+    /// The event at which they left.
+    event: u64,
+    /// Somebody may wait for the place. That of a traveller has mostly been taken by the next zone.
+    is_urgent: bool,
+}
+
+#[derive(Debug, Default)]
+pub(in crate::room) struct Places {
+    claims: BTreeMap<PlayerId, Claim>,
+    /// Players who were seated without a claim, and those of them whose write is under way.
+    arrived: BTreeMap<PlayerId, Title>,
+    arriving: BTreeSet<PlayerId>,
+    /// Seated players whose places other zones have: how often that was so, and when the next try is due.
+    contested: BTreeMap<PlayerId, (u32, Option<u64>)>,
+    gone: BTreeMap<PlayerId, Gone>,
+    /// The places that the match does not hold are to be freed once the writes up to this event are done.
+    sweep_after: Option<u64>,
+    /// Waiters of claims that were answered, with whether the zone has got the place.
+    answered: Vec<(Waiter, bool)>,
+}
+
+impl Places {
+    /// Has all places of the zone written anew. A match that was restored from less than it had sent may have seats of players who have
+    /// gone on, so it is not `certain` of them.
+    pub(in crate::room) fn renew(&mut self, part: &HostPart, is_certain: bool) {
+        let seated = part.seats().filter(|(_, seated)| has_place(part, seated.role));
+        // A transfer that has no number has not left.
+        let is_here = |player: &PlayerId| {
+            let transfer = part.transfer_of(*player);
+            transfer.is_none_or(|effect| part.posted().values().all(|posted| posted.effect != effect))
+        };
+        let others = BTreeSet::from_iter(part.leavers().chain(part.travellers()));
+        let title = if is_certain {
+            Title::Certain
+        } else {
+            Title::SentBy(None)
+        };
+        let players = seated.filter_map(|(_, seated)| seated.player);
+        let players = players.chain(others.iter().copied().filter(is_here));
+        self.arrived.extend(players.map(|player| (player, title)));
+        others.into_iter().for_each(|player| self.left(player, part, true));
+        self.sweep_after = Some(part.event_no());
+    }
+
+    /// Claims a place, unless that was done. The waiter is answered when the store has.
+    pub(in crate::room) fn claim(&mut self, player: PlayerId, title: Title, waiter: Waiter) -> Claimed {
+        let claim = self.claims.entry(player).or_insert(Claim {
+            title,
+            stage: Stage::Wanted,
+            waiters: Vec::new(),
+        });
+        match claim.stage {
+            _ if claim.title != title => Claimed::No,
+            Stage::Got { .. } => Claimed::Yes,
+            Stage::Wanted | Stage::Writing => {
+                if claim.waiters.len() < WAITERS_MAX && !claim.waiters.contains(&waiter) {
+                    claim.waiters.push(waiter);
+                }
+                Claimed::NotYet
+            }
+        }
+    }
+
+    /// The player of a claim was offered to the match logic, which may have refused them.
+    pub(in crate::room) fn use_claim(&mut self, player: PlayerId, part: &HostPart) {
+        self.claims.remove(&player);
+        if part.seat_of(player).is_none() {
+            self.left(player, part, true);
+        }
+    }
+
+    /// A player was seated without a claim: they have come from a zone of the world, or their place was waived.
+    pub(in crate::room) fn arrive(&mut self, player: PlayerId, from: Option<MatchId>, part: &HostPart) {
+        let Some(role) = part
+            .seat_of(player)
+            .and_then(|seat| part.seat(seat))
+            .map(|seated| seated.role)
+        else {
+            return;
+        };
+        if has_place(part, role) {
+            let is_certain = part.is_consistent() && from.is_some();
+            (self.arrived).insert(
+                player,
+                if is_certain {
+                    Title::Certain
+                } else {
+                    Title::SentBy(from)
+                },
+            );
+        }
+    }
+
+    pub(in crate::room) fn left(&mut self, player: PlayerId, part: &HostPart, is_urgent: bool) {
+        let event = part.event_no();
+        self.gone.insert(player, Gone { event, is_urgent });
+        self.contested.remove(&player);
+    }
+
+    /// Whether the player has no seat and still has their place here. If so, it is freed as soon as it may be.
+    pub(in crate::room) fn is_leaving(&mut self, player: PlayerId, part: &HostPart) -> bool {
+        let gone = self.gone.get_mut(&player).filter(|_| part.seat_of(player).is_none());
+        gone.map(|gone| gone.is_urgent = true).is_some()
+    }
+
+    /// Whether the player has a seat here, and their place is another zone's.
+    pub(in crate::room) fn is_contested(&self, player: PlayerId) -> bool {
+        self.contested.contains_key(&player)
+    }
+
+    /// Whether the store may lack this player's arrival.
+    pub(in crate::room) fn is_arriving(&self, player: PlayerId) -> bool {
+        self.arrived.contains_key(&player) || self.arriving.contains(&player)
+    }
+
+    pub(super) fn has_unwritten_arrivals(&self) -> bool {
+        !self.arrived.is_empty()
+    }
+
+    pub(super) fn is_writing_arrivals(&self) -> bool {
+        !self.arriving.is_empty()
+    }
+
+    fn may_sweep(&self, part: &HostPart) -> bool {
+        self.sweep_after.is_some_and(|event| !has_writes(part, event))
+    }
+
+    /// A claim comes after the sweep: until then a place may name this zone because of a seat that is long gone.
+    fn wanted_claims(&self) -> impl Iterator<Item = PlayerId> {
+        let wanted = self.claims.iter().filter(|(_, claim)| claim.stage == Stage::Wanted);
+        wanted.filter(|_| self.sweep_after.is_none()).map(|(player, _)| *player)
+    }
+
+    /// The places that may be freed. One write never both takes and frees a place, since its repeat would take it from the next zone.
+    fn free<'a>(&'a self, part: &'a HostPart) -> impl Iterator<Item = (&'a PlayerId, &'a Gone)> {
+        self.gone.iter().filter(move |(player, gone)| {
+            let is_wanted = self.claims.contains_key(player) || self.arrived.contains_key(player);
+            !is_wanted && !held_by(part, **player) && !has_writes(part, gone.event)
+        })
+    }
+
+    /// Whether somebody waits for a change.
+    pub(super) fn is_urgent(&self, part: &HostPart) -> bool {
+        self.has_unwritten_arrivals()
+            || self.wanted_claims().next().is_some()
+            || self.may_sweep(part)
+            || self.gone.values().any(|gone| gone.is_urgent) && self.free(part).any(|(_, gone)| gone.is_urgent)
+    }
+
+    pub(super) fn has_changes(&self, part: &HostPart) -> bool {
+        self.is_urgent(part) || self.free(part).next().is_some()
+    }
+
+    /// Takes the changes for the next write.
+    pub(super) fn cut(&mut self, part: &HostPart) -> PlaceChanges {
+        let freed = Vec::from_iter(self.free(part).map(|(player, _)| *player));
+        self.gone
+            .retain(|player, _| freed.binary_search(player).is_err() && part.seat_of(*player).is_none());
+        let mut wanted = std::mem::take(&mut self.arrived);
+        self.arriving = wanted.keys().copied().collect();
+        for player in Vec::from_iter(self.wanted_claims().filter(|player| !wanted.contains_key(player))) {
+            if let Some(claim) = self.claims.get_mut(&player) {
+                claim.stage = Stage::Writing;
+                wanted.insert(player, claim.title);
+            }
+        }
+        let kept = self.may_sweep(part).then(|| {
+            self.sweep_after = None;
+            let seated = part.seats().filter_map(|(_, seated)| seated.player);
+            let got = self.claims.iter().filter(|(_, claim)| claim.stage != Stage::Wanted);
+            let others = self.gone.keys().chain(got.map(|(player, _)| player));
+            seated.chain(others.copied()).collect()
+        });
+        PlaceChanges {
+            wanted: wanted.into_iter().collect(),
+            freed,
+            kept,
+        }
+    }
+
+    /// The store has these changes, except that the zone has not got the places that are `lost`.
+    pub(super) fn written(&mut self, now_ms: u64, changes: &PlaceChanges, lost: &[PlayerId]) {
+        for (player, _) in &changes.wanted {
+            let is_got = !lost.contains(player);
+            if !self.arriving.remove(player) {
+                let Some(claim) = self.claims.get_mut(player) else {
+                    continue;
+                };
+                self.answered
+                    .extend(claim.waiters.drain(..).map(|waiter| (waiter, is_got)));
+                let until_ms = now_ms + CLAIM_KEPT_MS;
+                claim.stage = Stage::Got { until_ms };
+                if !is_got {
+                    self.claims.remove(player);
+                }
+            } else if is_got || self.gone.contains_key(player) {
+                self.contested.remove(player);
+            } else {
+                let tries = self.contested.get(player).map_or(1, |(tries, _)| tries + 1);
+                let pause_ms = if tries < TRIES { TRY_AGAIN_MS } else { 0 };
+                self.contested.insert(*player, (tries, Some(now_ms + pause_ms)));
+            }
+        }
+    }
+
+    pub(in crate::room) fn take_answered(&mut self) -> Vec<(Waiter, bool)> {
+        std::mem::take(&mut self.answered)
+    }
+
+    pub(in crate::room) fn due_ms(&self) -> Option<u64> {
+        let expiries = self.claims.values().filter_map(|claim| match claim.stage {
+            Stage::Got { until_ms } => Some(until_ms),
+            Stage::Wanted | Stage::Writing => None,
+        });
+        let tries = self.contested.values().filter_map(|(_, due_ms)| *due_ms);
+        expiries
+            .chain(tries)
+            .chain((!self.answered.is_empty()).then_some(0))
+            .min()
+    }
+
+    /// Gives up claims that nobody has used, and tries again for contested places. Returns the players who are to lose their seats.
+    pub(in crate::room) fn wake(&mut self, now_ms: u64, part: &HostPart) -> Vec<PlayerId> {
+        let is_over = |claim: &Claim| matches!(claim.stage, Stage::Got { until_ms } if now_ms >= until_ms);
+        for player in Vec::from_iter(
+            self.claims
+                .iter()
+                .filter(|(_, claim)| is_over(claim))
+                .map(|(player, _)| *player),
+        ) {
+            self.use_claim(player, part);
+        }
+        let mut removed = Vec::new();
+        for (player, (tries, due_ms)) in &mut self.contested {
+            match due_ms.take_if(|due_ms| now_ms >= *due_ms) {
+                Some(_) if *tries < TRIES => drop(self.arrived.insert(*player, Title::SentBy(None))),
+                Some(_) => removed.push(*player),
+                None => {}
+            }
+        }
+        removed
+    }
+}
+
+/// In an ordinary world a player may watch other zones.
+fn has_place(part: &HostPart, role: Role) -> bool {
+    role == Role::Player || part.is_consistent()
+}
+
+fn held_by(part: &HostPart, player: PlayerId) -> bool {
+    part.seat_of(player).is_some() || part.leavers().chain(part.travellers()).any(|held| held == player)
+}
+
+/// Whether writes or commits of the events up to this one have no answer.
+fn has_writes(part: &HostPart, event: u64) -> bool {
+    let mut earlier = part.outbox().iter().take_while(|(id, _)| id.event <= event);
+    earlier.any(|(_, effect)| matches!(effect, Effect::StorageWrite { .. }) || is_commit(effect))
+}
+
+/// Whether this effect of that event is a transfer that waits for its player's `leave`, or for the zone's earlier writes.
+pub(in crate::room) fn waits_for_writes(part: &HostPart, event: u64, effect: &Effect) -> bool {
+    let Effect::Transfer { seat, player, .. } = effect else {
+        return false;
+    };
+    part.seat(*seat).is_some() || part.leavers().any(|leaver| leaver == *player) || has_writes(part, event)
+}

@@ -1,0 +1,114 @@
+//! Zones on demand, and the settings of a world as they hold for its zones on this node.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use rookery_boxed::boxed;
+use rookery_cluster::facts::older_member;
+use rookery_config::Zone;
+use rookery_executor::room::{WorldRules, ZoneRules};
+use rookery_protocol::MatchId;
+use rookery_protocol::client::Payload;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_store::MatchRow;
+
+use crate::matches::Matches;
+use crate::modules::unavailable;
+
+/// The zones on demand that this node is making. They count towards their pattern's bound before the store has them.
+#[derive(Debug, Default)]
+pub(crate) struct Summoning(Mutex<BTreeSet<String>>);
+
+/// Takes a name out of [`Summoning`] when its caller is done or has given up.
+struct Summoned<'a>(&'a Summoning, &'a str);
+
+impl Drop for Summoned<'_> {
+    fn drop(&mut self) {
+        self.0.0.lock().remove(self.1);
+    }
+}
+
+#[boxed]
+impl Matches {
+    /// The name of a member that runs an older release, which knows no places, journals or zones on demand.
+    pub fn older_member(&self) -> Option<String> {
+        let members = self.context.cluster().members().borrow().clone();
+        older_member(&members).map(|member| member.peer.node.as_str().to_owned())
+    }
+
+    pub fn world_rules(&self) -> WorldRules {
+        let has_older_member = self.older_member().is_some();
+        WorldRules::new(self.context.config(), self.context.game_settings(), has_older_member)
+    }
+
+    pub(crate) fn zone_rules(&self, row: &MatchRow) -> ZoneRules {
+        let name = row.name.as_deref().filter(|name| name.contains('/'));
+        name.and_then(|name| self.world_rules().of(name)).unwrap_or_default()
+    }
+
+    /// Returns the zone on demand with this full name, which is made unless it exists. None if no pattern has the name.
+    ///
+    /// # Errors
+    /// `match.too_many` at the pattern's bound, `unavailable`, or why the zone did not start.
+    pub async fn summon_zone(self: &Arc<Self>, name: &str) -> Result<Option<MatchId>, Refusal> {
+        let (settings, store) = (self.context.game_settings(), self.context.store());
+        let Some((world, zone)) = name.split_once('/') else {
+            return Ok(None);
+        };
+        let Some((prefix, pattern)) = settings.worlds.get(world).and_then(|rules| rules.pattern_of(zone)) else {
+            return Ok(None);
+        };
+        if let Some(node) = self.older_member() {
+            let message = format!("node {node} runs a release without zones on demand");
+            return Err(Refusal::new(ErrorCode::WorldNotOnline, message));
+        }
+        let (prefix, max) = (format!("{world}/{prefix}"), pattern.max.unwrap_or(Zone::DEFAULT_MAX));
+        let _summoned = self
+            .summoning
+            .0
+            .lock()
+            .insert(name.to_owned())
+            .then(|| Summoned(&self.summoning, name));
+        let mut names = self.summoning.0.lock().clone();
+        let stored = store.zones_named(&prefix).await.map_err(|error| unavailable(&error))?;
+        if let Some((_, id)) = stored.iter().find(|(stored, _)| stored == name) {
+            return Ok(Some(*id));
+        }
+        names.extend(stored.into_iter().map(|(name, _)| name));
+        let is_of_pattern = |other: &&String| {
+            let zone = other.strip_prefix(world).and_then(|rest| rest.strip_prefix('/'));
+            let found = zone.and_then(|zone| settings.worlds[world].pattern_of(zone));
+            found.is_some_and(|(_, other)| std::ptr::eq(other, pattern))
+        };
+        if names.iter().filter(is_of_pattern).count() > max as usize {
+            let message = format!("world {world} has {max} zones {prefix}*, which is their `max`");
+            tracing::warn!(
+                zone = name,
+                max,
+                "a zone on demand is not made: its pattern has as many as it may"
+            );
+            return Err(Refusal::new(ErrorCode::MatchTooMany, message));
+        }
+        let created = self.create_zone(name.to_owned(), &pattern.module, params_of(pattern), self.place());
+        match created.await {
+            Err(refusal) if refusal.code == ErrorCode::NameTaken => {
+                let existing = refusal.details.get("match").and_then(|id| id.as_str()?.parse().ok());
+                existing.map(Some).ok_or(refusal)
+            }
+            Err(refusal) => {
+                tracing::warn!(zone = name, %refusal, reason = ?refusal.details.get("reason"), "a zone on demand did not start");
+                Err(refusal)
+            }
+            Ok(id) => Ok(Some(id)),
+        }
+    }
+}
+
+/// What a zone's match is started with.
+pub fn params_of(zone: &Zone) -> Payload {
+    match &zone.params {
+        serde_json::Value::Null => Payload::Absent,
+        params => Payload::Json(params.to_string().into()),
+    }
+}

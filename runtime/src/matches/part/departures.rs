@@ -1,0 +1,141 @@
+//! Players who have left a zone and whose `leave` is not finished: it has open requests, or has trapped and is called again. Until then the
+//! zone holds them, and they get no other seat in its world.
+//!
+//! Invariant: a consistent zone ends only after every seat's `leave` has succeeded, and its requests are answered.
+
+use std::collections::BTreeMap;
+
+use rookery_protocol::client::LeaveReason;
+use rookery_protocol::{PlayerId, Seat};
+use serde::{Deserialize, Serialize};
+
+use super::HostPart;
+use crate::matches::effect::{Effect, EffectId};
+use crate::matches::event::Event;
+
+/// How many requests in a row, each made on the answer to the one before, belong to a `leave`. A loop must not hold a player for ever.
+const STEPS_MAX: u32 = 8;
+
+/// The player for whom a call or a request is made.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Leaver {
+    pub(crate) seat: Seat,
+    pub(crate) player: PlayerId,
+    pub(crate) reason: LeaveReason,
+    /// The answers between `leave` and this call.
+    pub(crate) steps: u32,
+}
+
+/// The unfinished leaves of a zone.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Departures {
+    requests: BTreeMap<EffectId, Leaver>,
+    /// Leaves that have trapped. Only a consistent zone keeps them.
+    owed: BTreeMap<Seat, Leaver>,
+    /// The event at which a consistent zone began to end.
+    ending_since: Option<u64>,
+    /// The seats up to this one have had their `leave` for that end.
+    ended_to: Seat,
+}
+
+impl Departures {
+    pub(super) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    pub(crate) fn owed(&self, seat: Seat) -> Option<Leaver> {
+        self.owed.get(&seat).copied()
+    }
+
+    pub(crate) fn abandon(&mut self, seat: Seat) {
+        self.owed.remove(&seat);
+    }
+
+    /// Whether the seat has had its `leave` because the zone ends.
+    pub(crate) fn has_ended(&self, seat: Seat) -> bool {
+        seat <= self.ended_to
+    }
+
+    pub(crate) fn end_seat(&mut self, seat: Seat) {
+        self.ended_to = self.ended_to.max(seat);
+    }
+
+    /// Takes a request that is settled. Returns the player whose `leave` its answer continues.
+    pub(super) fn settle(&mut self, effect: EffectId) -> Option<Leaver> {
+        let leaver = self.requests.remove(&effect)?;
+        let steps = leaver.steps + 1;
+        (steps < STEPS_MAX).then_some(Leaver { steps, ..leaver })
+    }
+}
+
+impl HostPart {
+    /// Whether the match is a zone of a world.
+    pub fn is_zone(&self) -> bool {
+        self.start.name.as_ref().is_some_and(|name| name.contains('/'))
+    }
+
+    /// Whether the match is a zone that is restored together with its world.
+    pub fn is_consistent(&self) -> bool {
+        self.start.is_consistent
+    }
+
+    /// The players whose `leave` is not finished. One may come more than once.
+    pub fn leavers(&self) -> impl Iterator<Item = PlayerId> {
+        let Departures { requests, owed, .. } = &self.departures;
+        requests.values().chain(owed.values()).map(|leaver| leaver.player)
+    }
+
+    /// The leaves that have trapped, and are to be applied again.
+    pub fn owed_leaves(&self) -> impl Iterator<Item = (Seat, PlayerId, LeaveReason)> {
+        let owed = self.departures.owed.values();
+        owed.map(|leaver| (leaver.seat, leaver.player, leaver.reason))
+    }
+
+    /// Takes the player whose `leave` the answer to this request continues.
+    pub(crate) fn take_leaver(&mut self, effect: EffectId) -> Option<Leaver> {
+        self.departures.settle(effect)
+    }
+
+    /// Notes how a call for a player who leaves has ended, and the requests that it has made.
+    pub(crate) fn note_departure(&mut self, leaver: Leaver, has_failed: bool, effects: &[(EffectId, Effect)]) {
+        // The belongings of a traveller are in the transfer.
+        if has_failed && self.is_consistent() && leaver.reason != LeaveReason::Transferred {
+            self.departures.owed.insert(leaver.seat, Leaver { steps: 0, ..leaver });
+        } else if leaver.steps == 0 {
+            self.departures.owed.remove(&leaver.seat);
+        }
+        let requests = effects.iter().filter(|(_, effect)| !effect.is_mail());
+        self.departures.requests.extend(requests.map(|(id, _)| (*id, leaver)));
+    }
+
+    /// The next `leave` of a consistent zone that is to end. The answers to its earlier requests come first, since they may change what
+    /// players have.
+    pub(crate) fn next_last_leave(&mut self) -> Option<Event> {
+        if !self.is_consistent() || !self.is_finishing() {
+            return None;
+        }
+        self.departures.ending_since.get_or_insert(self.event_no);
+        let seat = self.first_unended_seat()?;
+        let reason = LeaveReason::Ended;
+        (self.pending.is_empty() && !self.has_requests_before_the_end()).then_some(Event::Leave { seat, reason })
+    }
+
+    /// Whether the zone must not end yet.
+    pub(crate) fn has_open_departures(&self) -> bool {
+        self.is_consistent()
+            && (self.has_requests_before_the_end()
+                || self.first_unended_seat().is_some()
+                || self.leavers().next().is_some())
+    }
+
+    fn first_unended_seat(&self) -> Option<Seat> {
+        let mut seats = self.seats.iter().map(|(seat, _)| seat);
+        seats.find(|seat| !self.departures.has_ended(*seat))
+    }
+
+    fn has_requests_before_the_end(&self) -> bool {
+        let since = self.departures.ending_since.unwrap_or(u64::MAX);
+        let mut earlier = self.outbox.iter().take_while(|(id, _)| id.event <= since);
+        earlier.any(|(_, effect)| !effect.is_mail())
+    }
+}
