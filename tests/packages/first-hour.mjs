@@ -142,13 +142,16 @@ async function boxes(scene) {
 
 async function gems(scene) {
   const view = await develop(scene, "npm create rookery gems -- --template zone && cd gems && npx rookery dev");
-  await scene.stage.check("in the world a player walks to the next zone, and a bot finds gems", async () => {
+  await scene.stage.check("in the world a player walks to the next zone, a bot finds gems, and the shop gives no credit", async () => {
     await view.press("Add a bot");
     await view.rook.locator("#field").click();
     await view.page.keyboard.down("ArrowRight");
-    await shows(view.rook, "#status", /cave/);
+    await shows(view.rook, "#status", /meadow/);
     await view.page.keyboard.up("ArrowRight");
-    await shows(view.wren, "#scores", /^(?!.*Rook).*Bot 1: [1-9]/);
+    await shows(view.rook, "#scores", /^(?!.*Wren).*Bot 1: gem/);
+    await view.wren.locator("#buy").click();
+    await shows(view.wren, "#status", /A sword costs/);
+    await shows(view.wren, "#gold", /20 gold/);
     await view.picture("gems");
   });
   await view.end();
@@ -160,7 +163,7 @@ async function commands({ stage: { check }, author }) {
       const said = await author.run(`cd ${game} && npm test && ${TSC} && npx rookery build --server https://play.example.net`);
       const files = readdirSync(path.join(author.home, game, "dist"));
       const isBuilt = files.some((file) => /^main-[0-9a-f]{16}\.js$/.test(file)) && !files.some((file) => /match|\.ts\b/.test(file));
-      expect(said.includes(`${game === "gems" ? 4 : 3} passed`) && isBuilt, `${said} ${files}`);
+      expect(said.includes(`${game === "gems" ? 8 : 3} passed`) && isBuilt, `${said} ${files}`);
     });
   }
   await check("a test that fails, and an input of the wrong type, are found", async () => {

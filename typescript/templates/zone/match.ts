@@ -1,119 +1,218 @@
-// One zone of a world. Zones may run on different nodes; players walk from one to the next, and keep their gems between visits.
+// One zone of a world. A hero's bag travels in the transfer, is written in `leave`, and is loaded by the gate `enter`. With
+// `consistent = true` in world.toml, that is all it takes for each thing to exist once, whichever node fails.
 
-import type { Context, Manifest, Match, Outcome, Player, Seat, Setup } from "rookery";
-import { State, Walker } from "./shared/state.ts";
+import type { Context, Gates, Manifest, Match, Outcome, Player, Seat, Setup } from "rookery";
+import { type Offer, State, type Thing, Walker } from "./shared/state.ts";
 import { Inputs, type Types } from "./shared/types.ts";
-import { beside, distance, isWall, PLACES, type Tile, towards, WALK_MS, WIDTH } from "./shared/world.ts";
+import type { Direction, Kind, Tile } from "./shared/world.ts";
+import { beside, COUNTER, distance, FIRST_GOLD, isWall, PRICES, placeOf, ROAD, SIGHT, STEP_MS, towards, WIDTH } from "./shared/world.ts";
 
 // Change this while you play.
 const GEMS = 4;
 
-const GHOST_MS = 900;
-/** The number of requests whose answers do not matter. A purse is read under its player's seat. */
+const BAG_MAX = 8;
+const PARTY_MS = 30_000;
+/** The number of requests whose answers do not matter. A transfer has the number of its seat. */
 const IGNORED = 0;
 
-/** What a player takes to the next zone. */
-interface Luggage {
-  gems: number;
-  x: number;
+/** All that a player owns but their gold, which is a counter. */
+interface Hero extends Tile {
+  zone: string;
+  bag: Thing[];
 }
 
+const newcomer = (): Hero => ({ zone: "town", x: 5, y: ROAD, bag: [] });
+
+export const gates = {
+  /** Leads a player to where they left the world. What the client asks for is ignored. */
+  async enter(ctx) {
+    const { id } = ctx.player;
+    const stored = await ctx.storageOf(id, "heroes").get<Hero>("hero");
+    const hero = stored?.value ?? newcomer();
+    if (!stored) ctx.commit.put(id, "heroes", "hero", hero).add(id, "gold", FIRST_GOLD);
+    return { zone: hero.zone, data: hero };
+  },
+} satisfies Gates;
+
 export default class Zone implements Match<Types> {
-  static manifest: Manifest = { name: "template-game", maxPlayers: 32, quickPlay: false, durability: "stored", accepts: "namespace" };
+  static manifest: Manifest = { name: "template-game", maxPlayers: 100, quickPlay: false, durability: "stored", accepts: "namespace" };
   static schema = State;
   static inputs = Inputs;
 
   /** Every client in the zone has a live copy of this. */
-  state = State.create({ zone: "meadow", ghost: { x: 1, y: 1 } });
+  state = State.create({ zone: "town" });
   world = "";
-  ghostTimer = 0;
+  stepTimer = 0;
+  steps = 0;
+  beyondUntilMs = 0;
 
-  start(_ctx: Context<Types>, { name }: Setup): void {
+  start(ctx: Context<Types>, { name }: Setup): void {
     if (name?.includes("/")) [this.world, this.state.zone] = name.split("/");
+    if (!this.state.zone.startsWith("dungeon-")) return;
+    this.state.ghost = this.somewhere(ctx);
+    this.spawn(ctx, "crown");
   }
 
-  join(ctx: Context<Types>, { seat, id, name, transferredFrom }: Player, data: unknown): void {
-    // Only another zone is believed: a client can pass anything. `accepts` keeps the matches of other games out.
-    const { gems, x } = transferredFrom ? (data as Luggage) : { gems: 0, x: 5 + (seat % 3) };
-    const place = { x: isWall(PLACES[this.state.zone], { x, y: 4 }) ? 6 : x, y: 4 };
-    this.state.walkers.set(seat, Walker.create({ id, name, gems, ...place, hasPurse: Boolean(transferredFrom) }));
-    if (!transferredFrom) ctx.storageOf(id, "purse").read(seat, "gems");
-    if (this.state.walkers.size === 1) this.ghostTimer = ctx.every(GHOST_MS / PLACES[this.state.zone].danger, "haunt");
-    this.settle(ctx);
-  }
-
-  answer(ctx: Context<Types>, request: number, { entries, error }: Outcome): void {
-    const walker = this.state.walkers.get(request);
-    if (!walker) return;
-    if (error) ctx.kick(request, "your gems cannot be read now");
-    walker.hasPurse = !error;
-    walker.gems = Number(entries[0]?.data ?? 0);
-    this.settle(ctx);
+  /** `data` is from the gate or from another zone, never from a client. `accepts` keeps the matches of other games out. */
+  join(ctx: Context<Types>, { seat, id, name }: Player, data: unknown): void {
+    const { zone, x, y, bag } = (data as Hero | undefined) ?? newcomer();
+    // A hero who was bound for another zone has been turned back.
+    const tile = zone === this.state.zone ? { x, y } : { x: WIDTH - 1 - x, y };
+    this.state.walkers.set(seat, Walker.create({ id, name, bag, ...tile }));
+    if (this.state.walkers.size === 1) this.stepTimer = ctx.every(STEP_MS, "step");
   }
 
   leave(ctx: Context<Types>, seat: Seat): void {
-    this.state.walkers.delete(seat);
+    const { zone, walkers } = this.state;
+    const { id, x, y, bag } = walkers.get(seat) as Walker;
+    ctx.storageOf(id, "heroes").write(IGNORED, "hero", { zone, x, y, bag } satisfies Hero);
+    walkers.delete(seat);
     // An empty zone sleeps.
-    if (this.state.walkers.size === 0) clearInterval(this.ghostTimer);
-    this.settle(ctx);
+    if (walkers.size === 0) clearInterval(this.stepTimer);
   }
 
-  message(ctx: Context<Types>, from: Seat, { heading }: Types["input"]): void {
-    const walker = this.state.walkers.get(from);
-    if (!walker) return;
-    walker.heading = heading;
-    walker.tapped = heading ?? walker.tapped;
-    if (!walker.isWalking) this.step(ctx, from);
+  message(ctx: Context<Types>, from: Seat, input: Types["input"]): void {
+    const walker = this.state.walkers.get(from) as Walker;
+    if (input.type === "walk") Object.assign(walker, { heading: input.heading, tapped: input.heading ?? walker.tapped });
+    else if (input.type === "drop") this.drop(walker, input.kind, walker);
+    else if (input.type === "trade") this.trade(walker, input);
+    else if (this.state.zone !== "town") ctx.send(from, { news: "The shop is in the town" });
+    else if (input.type === "buy") this.buy(ctx, from, walker);
+    else this.sell(ctx, from, walker, input.kind);
+  }
+
+  answer(ctx: Context<Types>, request: number, { error, reason }: Outcome): void {
+    if (error && request !== IGNORED) ctx.send(request, { news: `The way is closed: ${reason ?? error}` });
+  }
+
+  receive(ctx: Context<Types>, _sender: string, beyond: unknown): void {
+    this.state.beyond = beyond as State["beyond"];
+    this.beyondUntilMs = ctx.nowMs + 3 * STEP_MS;
   }
 
   /** The zone times the steps, so sending more inputs makes nobody faster. */
-  step(ctx: Context<Types>, seat: Seat): void {
-    const walker = this.state.walkers.get(seat);
-    if (!walker) return;
-    const way = walker.heading ?? walker.tapped;
-    walker.tapped = undefined;
-    walker.isWalking = way !== undefined;
-    if (!way) return;
-    ctx.after(WALK_MS, "step", seat);
-    const [place, to] = [PLACES[this.state.zone], beside(walker, way)];
-    if (!walker.hasPurse || isWall(place, to)) return;
-    if (to.x < 0 || to.x >= WIDTH) {
-      const luggage: Luggage = { gems: walker.gems, x: (to.x + WIDTH) % WIDTH };
-      ctx.mail.transfer(IGNORED, seat, `${this.world}/${place.exits[way]}`, luggage);
-    } else {
+  step(ctx: Context<Types>): void {
+    const { zone, walkers, ground } = this.state;
+    if (zone === "meadow" && ground.filter(({ thing }) => thing.kind === "gem").length < GEMS) this.spawn(ctx, "gem");
+    if (++this.steps % 3 === 0) this.haunt(ctx);
+    this.showBorder(ctx);
+    for (const [seat, walker] of walkers) {
+      const way = walker.heading ?? walker.tapped;
+      walker.tapped = undefined;
+      if (way) this.walk(ctx, seat, walker, way);
+    }
+  }
+
+  private walk(ctx: Context<Types>, seat: Seat, walker: Walker, way: Direction): void {
+    const [place, to] = [placeOf(this.state.zone), beside(walker, way)];
+    if (isWall(place, to)) return;
+    if (to.x >= 0 && to.x < WIDTH) {
       Object.assign(walker, to);
-      this.settle(ctx);
+      const found = this.state.ground.findIndex((lying) => distance(lying, to) === 0);
+      if (found >= 0 && walker.bag.length < BAG_MAX) walker.bag.push(this.state.ground.splice(found, 1)[0].thing);
+      return;
     }
+    walker.heading = undefined;
+    const exit = place.exits[way] as string;
+    const hero: Hero = { zone: exit === "dungeon" ? this.dungeon(ctx) : exit, x: WIDTH - 1 - walker.x, y: walker.y, bag: walker.bag };
+    if (exit === "dungeon" && !has(walker, "sword")) ctx.send(seat, { news: "You need a sword for the dungeon" });
+    else ctx.mail.transfer(seat, seat, `${this.world}/${hero.zone}`, hero);
   }
 
-  /** The ghost goes through walls, after those who have gems. */
-  haunt(ctx: Context<Types>): void {
-    const rich = [...this.state.walkers.values()].filter(({ gems }) => gems > 0);
-    if (rich.length > 0) this.state.ghost = beside(this.state.ghost, towards(this.state.ghost, rich));
-    this.settle(ctx);
+  /** Those who go down in the same half minute name the same zone, and so meet in it. */
+  protected dungeon(ctx: Context<Types>): string {
+    return `dungeon-${Math.floor(ctx.unixMs / PARTY_MS)}`;
   }
 
-  /** Does what comes of where everybody stands. */
-  private settle(ctx: Context<Types>): void {
-    for (const walker of this.state.walkers.values()) {
-      if (!walker.hasPurse) continue;
-      const [before, left] = [walker.gems, this.state.gems.filter((gem) => distance(gem, walker) > 0)];
-      walker.gems += (this.state.gems.length - left.length) * PLACES[this.state.zone].danger;
-      this.state.gems = left;
-      if (walker.gems > 0 && distance(this.state.ghost, walker) === 0) {
-        walker.gems = Math.floor(walker.gems / 2);
-        ctx.send("everyone", { news: `The ghost took half of ${walker.name}'s gems` });
-        this.state.ghost = this.somewhere(ctx);
-      }
-      if (walker.gems !== before) ctx.storageOf(walker.id, "purse").write(IGNORED, "gems", walker.gems);
+  private drop(walker: Walker, kind: Kind, { x, y }: Tile): void {
+    if (has(walker, kind)) this.state.ground.push({ x, y, thing: takeFrom(walker, kind) });
+  }
+
+  /** Both bags change in one call, so a trade is never half done. */
+  protected trade(walker: Walker, { give, take }: Offer): boolean {
+    walker.offer = undefined;
+    if (!has(walker, give)) return false;
+    const other = [...this.state.walkers.values()].find((one) => one.offer?.give === take && one.offer.take === give && has(one, take));
+    if (!other) {
+      walker.offer = { give, take };
+      return false;
     }
-    while (this.state.gems.length < GEMS) this.state.gems.push(this.somewhere(ctx));
+    other.offer = undefined;
+    other.bag.push(takeFrom(walker, give));
+    walker.bag.push(takeFrom(other, take));
+    return true;
+  }
+
+  /** The code after the `await` also runs if the node has died meanwhile, so each charge has its sword. */
+  private async buy(ctx: Context<Types>, seat: Seat, { id }: Walker): Promise<void> {
+    const sword: Thing = { kind: "sword", id: crypto.randomUUID() };
+    try {
+      await ctx.commit().add(id, "gold", -PRICES.sword, { reason: sword.id });
+    } catch {
+      return ctx.send(seat, { news: `A sword costs ${PRICES.sword} gold` });
+    }
+    this.handOver(seat, sword);
+    ctx.send(seat, { news: "You have bought a sword" });
+  }
+
+  private async sell(ctx: Context<Types>, seat: Seat, walker: Walker, kind: Kind): Promise<void> {
+    if (!has(walker, kind)) return;
+    const thing = takeFrom(walker, kind);
+    try {
+      await ctx.commit().add(walker.id, "gold", PRICES[kind], { reason: thing.id });
+    } catch {
+      return this.handOver(seat, thing);
+    }
+    ctx.send(seat, { news: `You have sold a ${kind} for ${PRICES[kind]} gold` });
+  }
+
+  /** A customer may have left while the shop waited. Their thing then lies on the counter. */
+  private handOver(seat: Seat, thing: Thing): void {
+    const bag = this.state.walkers.get(seat)?.bag;
+    if (bag && bag.length < BAG_MAX) bag.push(thing);
+    else this.state.ground.push({ ...COUNTER, thing });
+  }
+
+  /** The ghost goes through walls, after whoever has a crown, and hides it again. */
+  private haunt(ctx: Context<Types>): void {
+    const thieves = [...this.state.walkers.values()].filter((walker) => has(walker, "crown"));
+    if (!this.state.ghost || thieves.length === 0) return;
+    const ghost = beside(this.state.ghost, towards(this.state.ghost, thieves));
+    const caught = thieves.find((thief) => distance(thief, ghost) === 0);
+    this.state.ghost = ghost;
+    if (!caught) return;
+    this.drop(caught, "crown", this.somewhere(ctx));
+    ctx.send("everyone", { news: `The ghost took ${caught.name}'s crown` });
+  }
+
+  /** Tells the next zone who stands near it. Lossy mail waits for no database, and the next letter makes up for a lost one. */
+  private showBorder(ctx: Context<Types>): void {
+    const { border } = placeOf(this.state.zone);
+    if (!border) return;
+    const all = [...this.state.walkers.values()].map(({ name, x, y }) => ({ name, x: x - border.x, y }));
+    const near = all.filter(({ x }) => x >= -SIGHT && x < WIDTH + SIGHT);
+    if (near.length > 0) ctx.mail.tell(IGNORED, `${this.world}/${border.zone}`, near, { lossy: true });
+    if (ctx.nowMs > this.beyondUntilMs) this.state.beyond = [];
+  }
+
+  protected spawn(ctx: Context<Types>, kind: Kind): Thing {
+    const thing = { kind, id: crypto.randomUUID() };
+    this.state.ground.push({ ...this.somewhere(ctx), thing });
+    return thing;
   }
 
   private somewhere(ctx: Context<Types>): Tile {
-    const place = PLACES[this.state.zone];
-    const tile = { x: ctx.random.below(WIDTH), y: ctx.random.below(place.rows.length) };
-    const isTaken = [...this.state.walkers.values()].some((walker) => distance(walker, tile) === 0);
-    return isWall(place, tile) || isTaken ? this.somewhere(ctx) : tile;
+    const place = placeOf(this.state.zone);
+    const tile = { x: 1 + ctx.random.below(WIDTH - 2), y: ctx.random.below(place.rows.length) };
+    return isWall(place, tile) ? this.somewhere(ctx) : tile;
   }
+}
+
+function has({ bag }: Walker, kind: Kind): boolean {
+  return bag.some((thing) => thing.kind === kind);
+}
+
+function takeFrom({ bag }: Walker, kind: Kind): Thing {
+  const at = bag.findIndex((thing) => thing.kind === kind);
+  return bag.splice(at, 1)[0];
 }

@@ -1,22 +1,35 @@
-// The state that the node keeps in sync. The zones and the page both import this file.
+// The state that the node keeps in sync. The zones and the page both import this file. `t.local` fields stay on the server.
 
-import { t } from "rookery";
+import { type Infer, t } from "rookery";
 import type { Direction } from "./world.ts";
 
-const Tile = t.struct({ x: t.int(), y: t.int() });
+export const Kind = t.enum("gem", "sword", "crown");
+
+const Thing = t.struct({ kind: Kind, id: t.local("") });
+export type Thing = Infer<typeof Thing>;
+
+export const Offer = t.struct({ give: Kind, take: Kind });
+export type Offer = Infer<typeof Offer>;
 
 export const Walker = t.struct({
   name: t.text(),
-  gems: t.int(),
   x: t.int(),
   y: t.int(),
-  // These stay on the server.
+  bag: t.list(Thing),
+  offer: t.optional(Offer),
   id: t.local(""),
   heading: t.local<Direction | undefined>(undefined),
   /** A key that was pressed and released between two steps counts too. */
   tapped: t.local<Direction | undefined>(undefined),
-  isWalking: t.local(false),
-  hasPurse: t.local(false),
 });
+export type Walker = Infer<typeof Walker>;
 
-export const State = t.struct({ zone: t.text(), walkers: t.bySeat(Walker), gems: t.list(Tile), ghost: Tile });
+export const State = t.struct({
+  zone: t.text(),
+  walkers: t.bySeat(Walker),
+  ground: t.list(t.struct({ x: t.int(), y: t.int(), thing: Thing })),
+  ghost: t.optional(t.struct({ x: t.int(), y: t.int() })),
+  /** Those who stand across the border, in the next zone. */
+  beyond: t.list(t.struct({ name: t.text(), x: t.int(), y: t.int() })),
+});
+export type State = Infer<typeof State>;

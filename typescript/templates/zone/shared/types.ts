@@ -2,9 +2,18 @@
 
 import { type Infer, t } from "rookery";
 import type Zone from "../match.ts";
+import { Kind, Offer } from "./state.ts";
 
-/** A zone gets only the inputs that fit. A player walks on until the next one; without a `heading` they stand. */
-export const Inputs = t.tagged({ walk: t.struct({ heading: t.optional(t.enum("north", "east", "south", "west")) }) });
+/** A zone gets only the inputs that fit. */
+export const Inputs = t.tagged({
+  // A player walks on until the next one; without a `heading` they stand.
+  walk: t.struct({ heading: t.optional(t.enum("north", "east", "south", "west")) }),
+  drop: t.struct({ kind: Kind }),
+  sell: t.struct({ kind: Kind }),
+  buy: t.struct({}),
+  // An offer stands until somebody in the zone makes the opposite one.
+  trade: Offer,
+});
 
 export interface Types {
   input: Infer<typeof Inputs>;

@@ -1,9 +1,18 @@
-// The maps. `#` is a wall, and a gap at the side leads to the next zone. A new zone also needs a line in world.toml.
+// The maps and the prices. `#` is a wall, and the road through the middle leads to the next zone. A new zone also needs a line in world.toml.
 
-export const WIDTH = 13;
-export const WALK_MS = 140;
+export const WIDTH = 11;
+export const ROAD = 4;
+export const STEP_MS = 140;
+/** How many tiles one sees across a border. */
+export const SIGHT = 2;
 export const DIRECTIONS = { north: [0, -1], east: [1, 0], south: [0, 1], west: [-1, 0] } as const;
 export type Direction = keyof typeof DIRECTIONS;
+
+export const FIRST_GOLD = 20;
+/** The shop in the town buys everything, and sells swords. */
+export const PRICES = { gem: 5, sword: 30, crown: 50 };
+export type Kind = keyof typeof PRICES;
+export const COUNTER: Tile = { x: 5, y: 1 };
 
 export interface Tile {
   x: number;
@@ -11,36 +20,44 @@ export interface Tile {
 }
 
 export interface Place {
+  title: string;
   colour: string;
-  /** What a gem is worth here. The ghost is as much quicker. */
-  danger: number;
   exits: Partial<Record<Direction, string>>;
+  /** The zone that one can see into, and how far east of this one it lies. */
+  border?: { zone: string; x: number };
   rows: string[];
 }
 
 /** The upper half of a map, mirrored. */
 const mirrored = (...rows: string[]): string[] => [...rows, ...rows.toReversed().slice(1)];
 
-export const PLACES: Record<string, Place> = {
-  meadow: {
-    colour: "#35704a",
-    danger: 1,
-    exits: { west: "forest", east: "cave" },
-    rows: mirrored("#############", "#           #", "#  ##   ##  #", "#           #", "             "),
-  },
-  forest: {
-    colour: "#2b5250",
-    danger: 2,
+const PLACES: Record<string, Place> = {
+  town: {
+    title: "The town: sell gems, and buy a sword",
+    colour: "#75664c",
     exits: { east: "meadow" },
-    rows: mirrored("#############", "#   #       #", "# #   # # # #", "#   #       #", "# #     #    "),
+    border: { zone: "meadow", x: WIDTH },
+    rows: mirrored("###########", "###     ###", "#         #", "#          ", "#          "),
   },
-  cave: {
+  meadow: {
+    title: "The meadow: gems grow here, and the dungeon is to the east",
+    colour: "#35704a",
+    exits: { west: "town", east: "dungeon" },
+    border: { zone: "town", x: -WIDTH },
+    rows: mirrored("###########", "#         #", "#  ## ##  #", "          #", "           "),
+  },
+  dungeon: {
+    title: "A dungeon: take the crown, and keep away from the ghost",
     colour: "#4d4260",
-    danger: 3,
     exits: { west: "meadow" },
-    rows: mirrored("#############", "#     #     #", "# ### # ### #", "#   #       #", "  #     ### #"),
+    rows: mirrored("###########", "#    #    #", "# ## # ## #", "#         #", "          #"),
   },
 };
+
+/** All zones named `dungeon-…` have the same map. */
+export function placeOf(zone: string): Place {
+  return PLACES[zone.split("-")[0]];
+}
 
 export function beside({ x, y }: Tile, direction: Direction): Tile {
   return { x: x + DIRECTIONS[direction][0], y: y + DIRECTIONS[direction][1] };
