@@ -49,7 +49,7 @@ select_changed() {
             migrations/*) changed+=(rookery-database) ;;
             rules/*) steps+=(guests) ;;&
             node/assets/*) changed+=(rookery-admin rookery-tools) ;;
-            clients/typescript/*) steps+=(client lives) changed+=(rookery-tools) ;;
+            clients/typescript/*) steps+=(client lives realm) changed+=(rookery-tools) ;;
             clients/csharp/*) steps+=(csharp) ;;
             # The binary embeds these.
             clients/godot/addons/* | typescript/templates/godot/*) steps+=(scripts types godot packages) changed+=(rookery-cli) ;;
@@ -59,6 +59,7 @@ select_changed() {
             scripts/checks/csharp | scripts/tools/unity-metas) steps+=(shell csharp) ;;
             examples/* | tests/guests/* | wasm-sdk/*) steps+=(guests rebuilt) changed+=(rookery-sdk rookery-runtime) ;;
             typescript/load/*) steps+=(client) ;;&
+            typescript/templates/zone/*) steps+=(realm) ;;&
             typescript/load/* | typescript/templates/* | typescript/view/* | typescript/vite/*) steps+=(scripts types) changed+=(rookery-tools) ;;
             typescript/compiler/*) changed+=(rookery-compiler) ;;
             typescript/*) steps+=(scripts) changed+=(rookery-script) ;;
@@ -66,10 +67,12 @@ select_changed() {
             deploy/packages/* | tests/packages/online*) steps+=(online) ;;&
             scripts/checks/kubernetes | scripts/checks/online) steps+=(shell "${file##*/}") ;;
             deploy/* | tests/packages/*) steps+=(scripts packages) changed+=(rookery-tests) ;;
-            tests/rig/*) steps+=(scripts client csharp godot browser packages manual upgrade slow world lives toolchains) changed+=(rookery-tests) ;;
-            tests/launch/*) steps+=(scripts upgrade slow earlier world lives) changed+=(rookery-tests) ;;
+            tests/rig/*) steps+=(scripts client csharp godot browser packages manual upgrade slow world lives realm toolchains) changed+=(rookery-tests) ;;
+            tests/launch/*) steps+=(scripts upgrade slow earlier world lives realm) changed+=(rookery-tests) ;;
+            tests/world/lives/line.mjs) steps+=(realm) ;;&
             tests/world/lives*) steps+=(scripts lives) ;;
-            tests/world/* | scripts/tools/world) steps+=(shell scripts world lives) ;;
+            tests/world/realm*) steps+=(scripts realm) ;;
+            tests/world/* | scripts/tools/world) steps+=(shell scripts world lives realm) ;;
             tests/browser/*) steps+=(browser csharp godot) ;;
             fuzz/libfuzzer/* | scripts/fuzz) steps+=(fmt shell fuzz) ;;
             scripts/dist*) steps+=(shell scripts) ;;

@@ -153,6 +153,17 @@ step_lives() {
     counted node --test tests/world/lives/*.test.mjs && counted scripts/chaos lives "${given[@]}"
 }
 
+# Bots play the template `zone` while nodes and the database fail. Then each item must exist once.
+step_realm() {
+    local given=(--binary "$bin/rookery" --logs "$logs/realm")
+    counted node --test tests/world/realm/*.test.mjs || return
+    if short_without 'realm: most bots and faults, and the world that is not consistent'; then
+        counted scripts/chaos realm --seed 1 --short "${given[@]}"
+    else
+        counted scripts/chaos realm --seeds 1..2 "${given[@]}" && counted scripts/chaos realm --seeds 3..5 --without-consistent "${given[@]}"
+    fi
+}
+
 # The same match in Rust, C, AssemblyScript, JavaScript and Python.
 step_languages() { counted scripts/languages; }
 

@@ -22,12 +22,12 @@ function readSeeds(text = "") {
 
 /**
  * `numbers` has the default and the range of each. `parts` are the names that `--only` takes. Each of the `flags` and `folders` makes a
- * run unfit for the page. With `--check` it only refuses wrong options, before anything is built.
+ * run unfit for the page. `programs` name other binaries. With `--check` it only refuses wrong options, before anything is built.
  */
-export function readOptions({ numbers = {}, flags = [], folders = [], parts, isSeeded }) {
+export function readOptions({ numbers = {}, flags = [], folders = [], programs = [], parts, isSeeded }) {
   const typed = (type, names) => names.map((name) => [name, { type }]);
   const texts = ["binary", "released", "logs", ...Object.keys(numbers), ...(parts ? ["only"] : []), ...(isSeeded ? ["seed", "seeds"] : [])];
-  const known = [...typed("string", [...texts, ...folders]), ...typed("boolean", ["write", "check", ...flags])];
+  const known = [...typed("string", [...texts, ...folders, ...programs]), ...typed("boolean", ["write", "check", ...flags])];
   let given;
   try {
     given = parseArgs({ options: Object.fromEntries(known) }).values;
@@ -44,6 +44,7 @@ export function readOptions({ numbers = {}, flags = [], folders = [], parts, isS
     const isFolder = statSync(given[name], { throwIfNoEntry: false })?.isDirectory();
     options[name] = isFolder ? resolve(given[name]) : refuse(`--${name}: ${given[name]} is no directory`);
   }
+  for (const name of programs.filter((name) => name in given)) options[name] = program(name, given[name]);
   if (options.only?.some((part) => !parts.includes(part))) refuse(`--only takes ${parts.join(", ")}`);
   for (const name of ["only", ...flags, ...folders]) if (given.write && given[name]) refuse(`--write does not go with --${name}`);
   if (given.check) process.exit();

@@ -1,0 +1,22 @@
+// Bots play the template `zone` while nodes, zones and the database fail. Then each item must exist exactly once.
+// docs/internals/chaos.md says what is checked.
+//
+//     scripts/chaos realm --seed N | --seeds A..B [OPTION...]
+//
+//     --only sqlite,postgres    the setups: one node on SQLite, and three on PostgreSQL
+//     --jobs 1                  runs at a time
+//     --bots 100                the players, except with --short
+//     --faults 3                the faults of nodes and the database in a run, except with --short
+//     --without-consistent      plays without the key, and fails unless it finds doubled items in each setup
+//     --short                   the form of the tests: a dev build, 30 bots, two faults, and both setups at once
+//
+//     scripts/chaos realm --doors [OPTION...]
+//
+// Measures how long a door takes, how late ticks are, and the load on PostgreSQL, without `consistent` and with it.
+//
+//     --against PATH            another server to measure first, such as the released one
+//     --players 500             each passes a door every 10 s
+//     --seconds 20              of each case
+//     --only small,large        the worlds: with little state, and with a zone of 5 MB
+
+await import(process.argv.includes("--doors") ? "./realm/doors.mjs" : "./realm/seeds.mjs");
