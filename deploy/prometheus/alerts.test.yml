@@ -212,6 +212,19 @@ tests:
             exp_annotations:
               summary: "2 stored matches of a are not being saved"
               action: "`rookery status` says which, and why."
+  - name: matches in which something waits
+    interval: 10s
+    input_series:
+      - {series: 'rookery_matches_waiting{job="rookery",instance="a"}', values: "2x20"}
+      - {series: 'rookery_matches_waiting{job="rookery",instance="b"}', values: "1x3 0x16"}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: RookeryMatchesWaiting
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery, instance: a}
+            exp_annotations:
+              summary: "Mail, transfers or leaves wait in 2 matches of a"
+              action: "Players may be between zones. `rookery status` says which matches, and why."
   - name: matches that stay parked
     interval: 10s
     input_series:

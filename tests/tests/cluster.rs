@@ -37,6 +37,7 @@ mod cluster {
     mod proxies;
     mod publishing;
     mod quiet;
+    mod realm;
     mod recordings;
     mod records;
     mod regions;

@@ -27,4 +27,5 @@ mod upgrade {
     mod scripts;
     mod secrets;
     mod sign_ins;
+    mod worlds;
 }

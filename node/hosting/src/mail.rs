@@ -34,6 +34,9 @@ const SEARCHES_MAX: usize = 1_024;
 /// The pause after which a zone on demand is tried again, while the store or its node does not answer.
 const SUMMON_AGAIN_AFTER: Duration = Duration::from_millis(500);
 
+/// After so many tries with a store that answers, the traveller returns.
+const SUMMON_TRIES: u32 = 10;
+
 /// Routes mail between matches, and players who are transferred.
 pub struct MailRouter {
     matches: Arc<Matches>,
@@ -112,10 +115,12 @@ impl MailRouter {
     pub fn summon(&self, sender: MatchId, name: String) {
         let matches = Arc::clone(&self.matches);
         self.spawn(async move {
+            let mut tries = 0;
             let found = loop {
+                tries += u32::from(*matches.context.store().up().borrow());
                 match matches.summon_zone(&name).await.map_err(|refusal| refusal.code) {
                     Ok(found) => break found.ok_or(Absence::Gone),
-                    Err(ErrorCode::Unavailable) => tokio::time::sleep(SUMMON_AGAIN_AFTER).await,
+                    Err(ErrorCode::Unavailable) if tries < SUMMON_TRIES => tokio::time::sleep(SUMMON_AGAIN_AFTER).await,
                     Err(ErrorCode::MatchTooMany) => break Err(Absence::TooManyZones),
                     Err(_) => break Err(Absence::NotStarted),
                 }

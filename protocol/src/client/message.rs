@@ -175,6 +175,7 @@ pub enum ServerMessage {
         target: MatchId,
         /// `owner`: the match's node is being replaced. `backup`: its backup is being replaced. `store`: the match's
         /// node is waiting for the database. `parked`: the server is restarting, and the match continues after it.
+        /// `transfer`: the match runs, but this player has waited for 2 s on their way to another; `match.moved` follows.
         why: String,
     },
     /// Inputs up to `n` were applied, and their results are in the outputs up to `seq`. The client may discard those
@@ -209,7 +210,8 @@ pub enum ServerMessage {
     /// with `id` they are refused with `match.not_joined`, without it there is no answer. The new seat's inputs are
     /// numbered from 1. Joining the old match again is `unavailable` until the transfer is decided. A disconnected
     /// player is moved too, and has the new match's grace period to return. If the old match is lost with its node,
-    /// `match.lost` may arrive for it first.
+    /// `match.lost` may arrive for it first. A player whose transfer is refused is moved to a new seat in the same match, after an `error`
+    /// without `id` that has the code `match.refused`, and `match` and `reason` in its details.
     MatchMoved {
         /// The match that the player was in.
         from: MatchId,

@@ -13,11 +13,12 @@ pub enum WorldRequest {
     /// Takes a seat in a zone of a world. A zone is a match named `<world>/<zone>`, and behaves like any other match.
     ///
     /// Answered by `match.joined`. Refused with `world.not_found`, `world.not_online`, `match.too_many`, `match.full`, `match.refused`,
-    /// `match.input_failed`, `forbidden`.
+    /// `match.input_failed`, `forbidden`, and with `unavailable` while the player's last zone has not written what they have.
     Enter {
         /// The world's name.
         world: String,
-        /// The zone's name. Default: the zone in which the player already has a seat, or else the world's entry.
+        /// The zone's name. Default: the zone in which the player already has a seat, or else the world's entry. For a new
+        /// seat, the world's gate `enter` has the last word.
         zone: Option<String>,
         /// As in `match.join`. Default: nothing.
         ctx: Payload,

@@ -386,6 +386,7 @@ impl Match {
         host.call.host_outputs = 0;
         host.call.host_follow_ups = 0;
         host.call.leaver = None;
+        host.call.is_written = None;
     }
 }
 

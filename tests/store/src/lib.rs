@@ -133,6 +133,7 @@ mod distance;
 mod effects;
 mod inboxes;
 mod jobs;
+mod journals;
 mod links;
 mod losses;
 mod matches;

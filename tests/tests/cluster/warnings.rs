@@ -15,11 +15,11 @@ export const functions = {
 };
 export default class {
   static manifest = { name: "land", version: "HP.0.0", durability: "stored" };
-  start(ctx, params) {
+  start(ctx, { params }) {
     if (params?.broken) throw new Error("no such map");
     this.monster = MONSTERS[0];
   }
-  message(ctx, seat) { ctx.transfer(1, seat, "w/cave", {}); }
+  message(ctx, seat) { ctx.mail.transfer(1, seat, "w/cave", {}); }
   answer() {}
 }"#;
 

@@ -78,10 +78,7 @@ fn game(template: Template) -> (Files, &'static str) {
             game!("realtime", "shared/driving.ts", "client/draw.ts"),
             "A race for up to eight. Your own car answers at once at any latency: `client/main.ts` shows how.",
         ),
-        Template::Zone => (
-            game!("zone", "shared/world.ts", "world.toml"),
-            "A hunt for gems in a world of three zones. Nodes need `--config world.toml` for it, which `rookery dev` finds by itself.",
-        ),
+        Template::Zone => (game!("zone", "README.md", "shared/world.ts", "world.toml"), ""),
         Template::Arena => (
             game!(
                 "arena",

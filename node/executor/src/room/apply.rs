@@ -99,8 +99,8 @@ impl Room {
 
     /// Gives the results of an event to the parts.
     pub(super) fn handle_results(&mut self, now_ms: u64, left: Option<FreedSeat>, out: &mut Vec<RoomEffect>) {
-        if self.give_up_zone(out) {
-            return self.throttle(now_ms, Duration::from_secs(60));
+        if self.give_up_zone(now_ms, out) {
+            return;
         }
         if let Some(zone) = &mut self.zone {
             zone.ledger.played(self.applied.cpu);
@@ -280,6 +280,7 @@ impl Room {
         if (self.life).finish(now_ms, end, self.game.part(), self.config.store_distance_ms) {
             self.tell_end();
         }
+        self.note_ended();
         self.copying.mark_changed();
     }
 

@@ -145,7 +145,7 @@ impl Room {
             MailBody::Player(_) if self.is_starting() => {}
             MailBody::Player(traveller) => {
                 let (player, from) = (traveller.player, message.from);
-                let arrival = self.admit_traveller(now_ms, (node, &message), player, out);
+                let arrival = self.admit_traveller(node, &message, player);
                 if matches!(arrival, Arrival::Waits) {
                     return;
                 }

@@ -283,7 +283,7 @@ impl Room {
     /// The database has lost writes, so the match is saved again although nothing may have happened in it.
     pub fn doubt_saves(&mut self) {
         self.saving.doubt();
-        self.renew_ledger(true);
+        self.renew_ledger(self.game.part().is_consistent());
     }
 
     /// Whether the match is being saved, and how.

@@ -14,6 +14,7 @@ mod replicated;
 mod returning;
 mod senders;
 mod versions;
+mod world;
 
 use std::sync::OnceLock;
 

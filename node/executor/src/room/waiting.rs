@@ -42,9 +42,13 @@ impl Waiting {
         let mail = part.outbox().iter().find(|(_, effect)| effect.is_mail());
         self.oldest = mail.map(|(id, _)| self.oldest.filter(|(seen, _)| seen == id).unwrap_or((*id, now_ms)));
         let is_long = |since_ms: u64| now_ms >= since_ms + LONG_MS;
-        let why = if let Some((_, player, _)) = part.owed_leaves().next() {
+        let why = if let Some((_, player, again)) = part.owed_leaves().next() {
+            let remedy = match again {
+                Some(_) => "upgrade the zone, or kick them",
+                None => "its write or the code after an `await` has failed, so check their values, and kick them",
+            };
             Some(format!(
-                "`leave` fails for player {player}, who cannot enter the world: upgrade the zone, or kick them with the reason `abandon`"
+                "`leave` fails for player {player}, who cannot enter the world: {remedy} with the reason `abandon`"
             ))
         } else if writing_since_ms.is_some_and(is_long) {
             Some("its doors and entries wait for the database".to_owned())

@@ -4,14 +4,16 @@
 
 #![deny(clippy::disallowed_methods)]
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
-use rookery_protocol::client::{JoinRole, LeaveReason};
+use rookery_protocol::client::JoinRole;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::admission::{PlaceTicket, needs_place};
-use rookery_protocol::peer::{Item, JoinRequest, MailMessage};
+use rookery_protocol::peer::{Item, JoinRequest, MailBody, MailMessage};
 use rookery_protocol::trouble::TroubleKind;
-use rookery_protocol::{NodeLife, PlayerId};
+use rookery_protocol::{NodeLife, PlayerId, Seat};
 use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::event::{Amendment, Event};
 use rookery_runtime::matches::machine::{GivenUp, LogLevel};
@@ -27,23 +29,37 @@ pub(super) const ABANDON: &str = "abandon";
 /// The reason with which a player loses a seat because they have one in another zone.
 const ELSEWHERE: &str = "elsewhere";
 
-/// The pause between two tries of the leaves that have trapped. Each try is undone and logged.
-const LEAVE_AGAIN_MS: u64 = 3_000;
+/// The pause after a `leave` has trapped, before the next one that is owed is tried. Each try is undone and logged.
+const LEAVE_AGAIN_MS: u64 = 1_000;
+
+/// When more travellers from outside wait for their second claim, all are forgotten.
+const DOUBTED_MAX: usize = 1_024;
 
 /// What a room has if it is a zone.
 #[derive(Debug, Default)]
 pub(super) struct Zone {
     pub(super) ledger: Ledger,
     leave_again_ms: Option<u64>,
-    /// Transfers that get their numbers when their players' arrivals are written.
-    unaddressed: Vec<(PlayerId, Event)>,
+    /// The seat whose `leave` was tried last. They take turns.
+    left_again: Seat,
+    /// Transfers that get their numbers when their players' arrivals are written, and the mail behind them.
+    unaddressed: Vec<(Option<PlayerId>, Event)>,
+    /// Travellers from outside whose first claim has failed. The zone that they left a moment ago may not have freed their place yet.
+    doubted: BTreeSet<PlayerId>,
     /// The guest cannot be rebuilt. The room does nothing more, and the zone is restored from the store.
     is_given_up: bool,
 }
 
+impl Zone {
+    fn may_address(&self) -> bool {
+        let mut players = self.unaddressed.iter().filter_map(|(player, _)| *player);
+        !self.unaddressed.is_empty() && !players.any(|player| self.ledger.places.is_arriving(player))
+    }
+}
+
 /// What a zone does with a transfer that has come.
 pub(super) enum Arrival {
-    /// From a zone of its world.
+    /// From a zone of its world, or back from where this zone has sent them.
     OfWorld,
     /// From outside, with a place.
     Claimed,
@@ -57,11 +73,23 @@ impl Room {
         if self.mail.has_mail(self.game.part()) {
             self.waiting.watch(now_ms);
         }
+        if self.give_up_zone(now_ms, effects) {
+            return effects.retain(|effect| {
+                matches!(
+                    effect,
+                    RoomEffect::GiveUp | RoomEffect::Log { .. } | RoomEffect::Trouble(_)
+                )
+            });
+        }
         let Some(zone) = &mut self.zone else { return };
         zone.ledger.hold(&mut self.game, effects);
-        if self.game.part().owed_leaves().next().is_some() {
-            zone.leave_again_ms.get_or_insert(now_ms + LEAVE_AGAIN_MS);
+        let part = self.game.part();
+        if part.owed_leaves().next().is_some() {
             self.waiting.watch(now_ms);
+        }
+        if self.follow_ups.is_empty() && part.owed_leaves().any(|(_, _, again)| again.is_some()) {
+            let has_worked = zone.left_again > 0 && part.owed_leaves().all(|(seat, ..)| seat != zone.left_again);
+            (zone.leave_again_ms).get_or_insert(now_ms + if has_worked { 1 } else { LEAVE_AGAIN_MS });
         }
     }
 
@@ -111,22 +139,21 @@ impl Room {
         }
     }
 
-    /// Gives up a consistent zone whose guest cannot be rebuilt, which would end another match. Returns whether the room is given up.
-    pub(super) fn give_up_zone(&mut self, out: &mut Vec<RoomEffect>) -> bool {
+    /// Gives up a consistent zone whose memory cannot be captured or rebuilt any more, since its journal would end here. Returns whether the
+    /// room is given up.
+    pub(super) fn give_up_zone(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> bool {
         let Some(zone) = self.zone.as_mut().filter(|_| self.game.part().is_consistent()) else {
             return false;
         };
-        if !zone.is_given_up
-            && matches!(
-                self.applied.given_up,
-                Some(GivenUp::Diverged(_) | GivenUp::NoHistory(_))
-            )
-        {
-            let line = "a failed call could not be undone: the zone is restored from the database".to_owned();
+        let has_diverged = matches!(self.applied.given_up, Some(GivenUp::Diverged(_)));
+        if !zone.is_given_up && (has_diverged || self.game.history().is_none()) {
+            zone.is_given_up = true;
+            let line = "its memory cannot be captured or rebuilt: the zone is restored from the database".to_owned();
             out.push(RoomEffect::trouble(TroubleKind::SaveFailed, &line));
             let level = LogLevel::Error;
             out.extend([RoomEffect::Log { level, line }, RoomEffect::GiveUp]);
-            zone.is_given_up = true;
+            self.throttle(now_ms, Duration::from_secs(60));
+            return true;
         }
         zone.is_given_up
     }
@@ -183,14 +210,8 @@ impl Room {
         }
     }
 
-    /// Decides about the transfer of a player to this match. A refusal is applied.
-    pub(super) fn admit_traveller(
-        &mut self,
-        now_ms: u64,
-        (from, message): (&NodeLife, &MailMessage),
-        player: PlayerId,
-        out: &mut Vec<RoomEffect>,
-    ) -> Arrival {
+    /// Decides about the transfer of a player to this match.
+    pub(super) fn admit_traveller(&mut self, from: &NodeLife, message: &MailMessage, player: PlayerId) -> Arrival {
         let (part, world) = (
             self.game.part(),
             message.sender.as_ref().and_then(|sender| sender.world.as_ref()),
@@ -200,8 +221,11 @@ impl Room {
         let Some(zone) = self.zone.as_mut().filter(|_| needs_claim) else {
             return Arrival::OfWorld;
         };
+        if let Some(transfer) = part.transfer_of(player) {
+            let is_back = (part.posted().values()).any(|posted| (posted.effect, posted.to) == (transfer, message.from));
+            return if is_back { Arrival::OfWorld } else { Arrival::Waits };
+        }
         if part.leavers().chain(part.travellers()).any(|held| held == player) {
-            self.refuse_second_seat(now_ms, message, out);
             return Arrival::Waits;
         }
         let waiter = Waiter::Mail {
@@ -209,26 +233,60 @@ impl Room {
             message: Box::new(message.clone()),
         };
         match zone.ledger.places.claim(player, Title::SentBy(None), waiter) {
-            Claimed::Yes => Arrival::Claimed,
+            Claimed::Yes => {
+                zone.doubted.remove(&player);
+                Arrival::Claimed
+            }
             Claimed::No | Claimed::NotYet => Arrival::Waits,
         }
     }
 
-    fn refuse_second_seat(&mut self, now_ms: u64, message: &MailMessage, out: &mut Vec<RoomEffect>) {
-        let refusal = mail::refusal(message, "the player is in this world already");
-        self.apply(now_ms, refusal, out);
+    /// A traveller from outside has not got their place. The second time they are refused.
+    fn doubt_traveller(&mut self, now_ms: u64, from: &NodeLife, message: MailMessage, out: &mut Vec<RoomEffect>) {
+        let (Some(zone), MailBody::Player(traveller)) = (&mut self.zone, &message.body) else {
+            return;
+        };
+        if !zone.doubted.remove(&traveller.player) {
+            if zone.doubted.len() >= DOUBTED_MAX {
+                zone.doubted.clear();
+            }
+            zone.doubted.insert(traveller.player);
+            return;
+        }
+        if self.life.end().is_none() && mail::is_next(self.game.part(), &message) {
+            self.apply(
+                now_ms,
+                mail::refusal(&message, "the player is in this world already"),
+                out,
+            );
+        }
+        self.take_mail(now_ms, from, message, out);
     }
 
     /// Notes that a player has lost their seat.
     pub(super) fn note_left(&mut self, player: PlayerId) {
-        if let Some(zone) = &mut self.zone {
-            let is_traveller =
-                matches!(self.applied.record.event, Event::Leave { reason, .. } if reason == LeaveReason::Transferred);
-            zone.ledger.places.left(player, self.game.part(), !is_traveller);
+        let (Some(zone), part) = (&mut self.zone, self.game.part()) else {
+            return;
+        };
+        let target = part
+            .transfer_of(player)
+            .and_then(|effect| part.outbox()[&effect].mail_target());
+        let world = target.and_then(|target| Some(target.split_once('/')?.0));
+        zone.ledger
+            .places
+            .left(player, part, world != self.config.kin.world.as_deref());
+    }
+
+    /// Frees the places in a consistent zone that has ended. Its row stays live until its last mail has arrived.
+    pub(super) fn note_ended(&mut self) {
+        let part = self.game.part();
+        if let Some(zone) = self.zone.as_mut().filter(|_| part.have_all_left()) {
+            let players = part.seats().filter_map(|(_, seated)| seated.player);
+            players.for_each(|player| zone.ledger.places.left(player, part, true));
         }
     }
 
-    /// Keeps the event that numbers a transfer, if the store lacks the arrival of its player. So the next owner knows that it has a
+    /// Keeps the event that numbers a transfer, if the store lacks the arrival of its player, and those of later mail. So the next owner knows that it has a
     /// player whose transfer has no number, and that the place of any other is written.
     pub(super) fn postpone_address(&mut self, effect: EffectId, event: &Event) -> bool {
         let part = self.game.part();
@@ -240,9 +298,9 @@ impl Room {
             .get(&effect)
             .and_then(|effect| Some(effect.traveller()?.player));
         let player = player.filter(|player| zone.ledger.places.is_arriving(*player));
-        player
-            .map(|player| zone.unaddressed.push((player, event.clone())))
-            .is_some()
+        let waits = player.is_some() || !zone.unaddressed.is_empty();
+        zone.unaddressed.extend(waits.then(|| (player, event.clone())));
+        waits
     }
 
     /// Gives up the leaves of this player that keep trapping. Returns whether there were any.
@@ -268,14 +326,12 @@ impl Room {
         let Some(zone) = &self.zone else {
             return self.waiting.due_ms();
         };
-        let places = &zone.ledger.places;
-        let may_address = zone.unaddressed.iter().any(|(player, _)| !places.is_arriving(*player));
         let due = [
             self.waiting.due_ms(),
             zone.ledger.due_ms(&self.game, &self.config),
-            places.due_ms(),
+            zone.ledger.places.due_ms(),
             zone.leave_again_ms,
-            may_address.then_some(0),
+            zone.may_address().then_some(0),
         ];
         due.into_iter().flatten().min().filter(|_| !zone.is_given_up)
     }
@@ -290,16 +346,17 @@ impl Room {
             self.waiting.watch(now_ms);
         }
         let Some(zone) = &mut self.zone else { return };
+        if zone.may_address() {
+            self.follow_ups
+                .extend(zone.unaddressed.drain(..).map(|(_, event)| event));
+        }
         let (part, places) = (self.game.part(), &mut zone.ledger.places);
-        let addressed = zone
-            .unaddressed
-            .extract_if(.., |(player, _)| !places.is_arriving(*player));
-        self.follow_ups.extend(addressed.map(|(_, event)| event));
         if zone.leave_again_ms.take_if(|at_ms| now_ms >= *at_ms).is_some() {
-            (self.follow_ups).extend(
-                part.owed_leaves()
-                    .map(|(seat, _, reason)| Event::Leave { seat, reason }),
-            );
+            let owed = part.owed_leaves().filter_map(|(seat, _, again)| Some((seat, again?)));
+            if let Some((seat, again)) = owed.min_by_key(|(seat, _)| (*seat <= zone.left_again, *seat)) {
+                zone.left_again = seat;
+                self.follow_ups.push_back(again);
+            }
         }
         let seats = places
             .wake(now_ms, part)
@@ -322,12 +379,8 @@ impl Room {
                     };
                     self.streams.send(&gateway, stream, item);
                 }
-                Waiter::Mail { from, message } => {
-                    if !is_got && self.life.end().is_none() && mail::is_next(self.game.part(), &message) {
-                        self.refuse_second_seat(now_ms, &message, out);
-                    }
-                    self.take_mail(now_ms, &from, *message, out);
-                }
+                Waiter::Mail { from, message } if is_got => self.take_mail(now_ms, &from, *message, out),
+                Waiter::Mail { from, message } => self.doubt_traveller(now_ms, &from, *message, out),
             }
         }
     }

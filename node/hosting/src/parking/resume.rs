@@ -105,7 +105,7 @@ impl Matches {
         }
     }
 
-    /// Ends a parked match that no node can run, and so without its last call. Returns whether it was still parked.
+    /// Ends a match that no node can run, such as a parked one, and so without its last call. Returns whether its row was unchanged.
     ///
     /// # Errors
     /// The store's.

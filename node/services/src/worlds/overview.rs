@@ -197,7 +197,7 @@ mod tests {
     fn worlds() -> BTreeMap<String, World> {
         let zone = |module: &str| Zone {
             module: module.into(),
-            params: serde_json::Value::Null,
+            ..Default::default()
         };
         let zones = [("mill", zone("v")), ("square", zone("v")), ("well", zone("w"))];
         let world = World {

@@ -56,7 +56,8 @@ impl Match {
         }
         host.post_effects(&mut applied.effects);
         if let Some(leaver) = host.call.leaver.take() {
-            (host.part).note_departure(leaver, applied.failure.is_some(), &applied.effects);
+            let has_failed = (host.call.is_written).map_or(applied.failure.is_some(), |is_written| !is_written);
+            host.part.note_departure(leaver, has_failed, &applied.effects);
         }
         let depth = host.call.depth + 1;
         host.part.pending.extend(

@@ -226,6 +226,13 @@ impl Match {
             },
             None => None,
         };
+        if let Some(write @ Effect::StorageWrite { .. }) = &settled {
+            self.host().call.is_written = match outcome.as_ref().map_err(String::as_str) {
+                Ok(_) | Err("conflict" | "not_found") if write.is_awaited() => None,
+                Ok(_) | Err("conflict" | "not_found") => Some(true),
+                Err(_) => Some(false),
+            };
+        }
         if let (Some(Effect::Transfer { seat, .. }), Err(error)) = (&settled, outcome)
             && refusal::has_reason(error)
         {

@@ -30,7 +30,7 @@ pub(crate) struct Leaver {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Departures {
     requests: BTreeMap<EffectId, Leaver>,
-    /// Leaves that have trapped. Only a consistent zone keeps them.
+    /// Leaves that have failed. Only a consistent zone keeps them. One that failed at a later step is not called again, since its first call counts.
     owed: BTreeMap<Seat, Leaver>,
     /// The event at which a consistent zone began to end.
     ending_since: Option<u64>,
@@ -44,7 +44,7 @@ impl Departures {
     }
 
     pub(crate) fn owed(&self, seat: Seat) -> Option<Leaver> {
-        self.owed.get(&seat).copied()
+        self.owed.get(&seat).copied().filter(|leaver| leaver.steps == 0)
     }
 
     pub(crate) fn abandon(&mut self, seat: Seat) {
@@ -85,10 +85,21 @@ impl HostPart {
         requests.values().chain(owed.values()).map(|leaver| leaver.player)
     }
 
-    /// The leaves that have trapped, and are to be applied again.
-    pub fn owed_leaves(&self) -> impl Iterator<Item = (Seat, PlayerId, LeaveReason)> {
-        let owed = self.departures.owed.values();
-        owed.map(|leaver| (leaver.seat, leaver.player, leaver.reason))
+    /// The leaves that have failed, each with the event that calls it again, unless only an operator can finish it.
+    pub fn owed_leaves(&self) -> impl Iterator<Item = (Seat, PlayerId, Option<Event>)> {
+        self.departures.owed.values().map(
+            |&Leaver {
+                 seat,
+                 player,
+                 reason,
+                 steps,
+             }| { (seat, player, (steps == 0).then_some(Event::Leave { seat, reason })) },
+        )
+    }
+
+    /// Whether the match is a consistent zone that has ended. Its seats hold nobody, since each has had its `leave`.
+    pub fn have_all_left(&self) -> bool {
+        self.is_consistent() && self.is_finishing() && !self.has_open_departures() && !self.has_open_transfers()
     }
 
     /// Takes the player whose `leave` the answer to this request continues.
@@ -96,11 +107,11 @@ impl HostPart {
         self.departures.settle(effect)
     }
 
-    /// Notes how a call for a player who leaves has ended, and the requests that it has made.
+    /// Notes whether a call for a player who leaves, or the write that it answers, has failed, and the requests that it has made.
     pub(crate) fn note_departure(&mut self, leaver: Leaver, has_failed: bool, effects: &[(EffectId, Effect)]) {
         // The belongings of a traveller are in the transfer.
         if has_failed && self.is_consistent() && leaver.reason != LeaveReason::Transferred {
-            self.departures.owed.insert(leaver.seat, Leaver { steps: 0, ..leaver });
+            self.departures.owed.insert(leaver.seat, leaver);
         } else if leaver.steps == 0 {
             self.departures.owed.remove(&leaver.seat);
         }

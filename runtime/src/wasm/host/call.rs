@@ -49,6 +49,8 @@ pub(crate) struct Call {
     pub(crate) was_empty: bool,
     /// The player of a zone whose `leave` this event is, or continues.
     pub(crate) leaver: Option<Leaver>,
+    /// Whether the write that this event answers has ended well, if that decides about a `leave` whatever the guest does.
+    pub(crate) is_written: Option<bool>,
     /// The former seat of a traveller who was refused, and what this event sends to it.
     pub(crate) returning: Option<(Seat, Vec<Bytes>)>,
     /// The payload size of the outbox, with the effects of this call. Calculated on first use.
@@ -97,6 +99,7 @@ impl Call {
             depth: 0,
             was_empty: false,
             leaver: None,
+            is_written: None,
             returning: None,
             outbox_bytes: None,
             #[cfg(test)]

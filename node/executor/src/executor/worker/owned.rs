@@ -105,7 +105,6 @@ impl Owned {
             .replicating
             .as_ref()
             .and_then(|replicating| replicating.waits_for());
-        let waits = waits.or(self.room.save_health().waiting.map(|_| "mail"));
         view.waits = self.paused_for.or(waits).map(str::to_owned);
         // Whoever reads `ended` may count on the match's last writes.
         if self.room.match_end().is_some() && self.room.is_open() {

@@ -91,7 +91,10 @@ impl Places {
     /// Has all places of the zone written anew. A match that was restored from less than it had sent may have seats of players who have
     /// gone on, so it is not `certain` of them.
     pub(in crate::room) fn renew(&mut self, part: &HostPart, is_certain: bool) {
-        let seated = part.seats().filter(|(_, seated)| has_place(part, seated.role));
+        let have_all_left = part.have_all_left();
+        let seated = part
+            .seats()
+            .filter(|(_, seated)| has_place(part, seated.role) && !have_all_left);
         // A transfer that has no number has not left.
         let is_here = |player: &PlayerId| {
             let transfer = part.transfer_of(*player);
@@ -223,7 +226,7 @@ impl Places {
     pub(super) fn cut(&mut self, part: &HostPart) -> PlaceChanges {
         let freed = Vec::from_iter(self.free(part).map(|(player, _)| *player));
         self.gone
-            .retain(|player, _| freed.binary_search(player).is_err() && part.seat_of(*player).is_none());
+            .retain(|player, _| freed.binary_search(player).is_err() && !is_seated(part, *player));
         let mut wanted = std::mem::take(&mut self.arrived);
         self.arriving = wanted.keys().copied().collect();
         for player in Vec::from_iter(self.wanted_claims().filter(|player| !wanted.contains_key(player))) {
@@ -235,6 +238,7 @@ impl Places {
         let kept = self.may_sweep(part).then(|| {
             self.sweep_after = None;
             let seated = part.seats().filter_map(|(_, seated)| seated.player);
+            let seated = seated.filter(|player| is_seated(part, *player));
             let got = self.claims.iter().filter(|(_, claim)| claim.stage != Stage::Wanted);
             let others = self.gone.keys().chain(got.map(|(player, _)| player));
             seated.chain(others.copied()).collect()
@@ -315,8 +319,12 @@ fn has_place(part: &HostPart, role: Role) -> bool {
     role == Role::Player || part.is_consistent()
 }
 
+fn is_seated(part: &HostPart, player: PlayerId) -> bool {
+    part.seat_of(player).is_some() && !part.have_all_left()
+}
+
 fn held_by(part: &HostPart, player: PlayerId) -> bool {
-    part.seat_of(player).is_some() || part.leavers().chain(part.travellers()).any(|held| held == player)
+    is_seated(part, player) || part.leavers().chain(part.travellers()).any(|held| held == player)
 }
 
 /// Whether writes or commits of the events up to this one have no answer.

@@ -106,7 +106,7 @@ fn mail_that_may_have_arrived_gets_no_error() {
         epoch: 1,
     };
     let fates = [3, 4, 5].map(|number| mail.fate_by_receipt(number, &receipt));
-    assert_eq!(fates, [Some(Fate::Settled), Some(Fate::Failed("refused")), None]);
+    assert_eq!(fates, [Some(Fate::Settled), Some(Fate::Refused(None)), None]);
 }
 
 #[test]

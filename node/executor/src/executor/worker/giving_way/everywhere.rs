@@ -25,9 +25,9 @@ use crate::executor::command::{
     Command, ControlCommand, EachMatch, MailCommand, NodeEvent, ParkingCommand, RoomCommand, Switch,
 };
 use crate::executor::tests::{Recorder, join, life, new_match};
-use crate::executor::{Callbacks, Executor};
+use crate::executor::{Callbacks, Executor, Origin};
 use crate::fence::Fence;
-use crate::room::NOT_PARKED;
+use crate::room::{NOT_PARKED, WorldRules};
 
 /// No other test has these matches.
 const MATCHES: [u64; 3] = [901, 902, 903];
@@ -151,7 +151,10 @@ impl Triplets {
     async fn play(&self, module: &Module) {
         let metrics = Metrics::new();
         let created = self.ask(|number, reply| {
-            let new = Box::new(new_match(number, module, &metrics));
+            let mut new = Box::new(new_match(number, module, &metrics));
+            if let Origin::Start(start) = &mut new.origin {
+                start.name = Some(format!("w/dungeon-{number}"));
+            }
             Command::Create { new, reply }
         });
         assert!(created.await.iter().all(Result::is_ok));
@@ -207,6 +210,10 @@ impl Triplets {
         let link_lost = EachMatch::Node(NodeEvent::LinkLost { node: life().name });
         let (save, image) = (EachMatch::Save { begun }, EachMatch::SaveImage { wanted });
         self.push([link_lost, save, image, EachMatch::DoubtSaves, EachMatch::HoldSeats].map(Command::Every));
+        let settings = "[worlds.w.zones]\ntown = 'm'\n'dungeon-*' = { module = 'm', empty_after = '1h' }";
+        let settings = Arc::new(rookery_config::GameSettings::parse(settings).unwrap());
+        let rules = WorldRules::new(&Default::default(), settings, false);
+        self.push([Command::Every(EachMatch::Worlds(Arc::new(rules)))]);
         self.tell(|_| RoomCommand::Mail(MailCommand::Resend));
         let (epoch, written) = (1, true);
         self.order(|| ControlCommand::Saved { epoch, written });
