@@ -163,7 +163,14 @@ fn async_bodies_are_compiled_once() {
 
 #[test]
 fn the_parts_of_a_room_do_not_know_it() {
-    let connecting = ["apply.rs", "gateways.rs", "post.rs", "resume.rs", "schedule.rs"];
+    let connecting = [
+        "apply.rs",
+        "gateways.rs",
+        "post.rs",
+        "resume.rs",
+        "schedule.rs",
+        "zone.rs",
+    ];
     let room = path("node/executor/src/room");
     for file in rust_files(&room) {
         let (name, text) = (

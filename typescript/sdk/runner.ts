@@ -187,7 +187,7 @@ export class Runner {
     if (typeof rows === "string") {
       const outcome = failureOf(rows);
       if (this.game.answer) this.game.answer(this.ctx, request, outcome);
-      else this.lacks("answer", "request_failed", `the error "${rows.replace("\0", ": ")}" of request ${request}`);
+      else this.lacks("answer", "request_failed", `the error "${outcome.error}" of request ${request}`);
       return;
     }
     const cursor = takeCursor(rows);

@@ -52,6 +52,7 @@ mod notes;
 mod outputs;
 mod pace;
 mod recorder;
+mod refusing;
 mod tables;
 mod travellers;
 mod watching;

@@ -73,11 +73,10 @@ pub use self::config::{BackupRule, Kin, Resumption, RoomConfig, WorldRules, Zone
 pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
 use self::copying::Copying;
 pub(crate) use self::copying::KNOWS_ALL_RECORDS;
-pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedImage, SavedState};
+pub use self::effect::{HandedRoom, JournalWrite, LedgerWrite, MatchEnd, RoomEffect, SavedImage, SavedState};
 use self::grace::Grace;
 use self::inputs::Inputs;
 pub use self::inputs::{INPUT_DROPPED, INPUT_SLOWED};
-pub use self::ledger::{JournalWrite, LedgerWrite};
 use self::lifecycle::Lifecycle;
 pub(crate) use self::lifecycle::is_commit;
 pub use self::lifecycle::{NOT_PARKED, PARKED_TOO_LONG};

@@ -32,7 +32,6 @@ use super::moving::incoming::Incoming;
 use super::replication::Replicator;
 use super::shedding::Pinned;
 use super::under_way::UnderWay;
-use super::zones::Summoning;
 
 /// Matches that this node has lost to others and whose players were not told yet. To tell the players the match is
 /// looked up, so the bound is that of the look-ups.
@@ -71,7 +70,8 @@ pub struct Matches {
     pub(super) fence: Fence,
     capacity: Capacity,
     pub(super) under_way: UnderWay,
-    pub(super) summoning: Summoning,
+    /// The zones on demand that this node is making. They count towards their pattern's bound before the store has them.
+    pub(super) summoning: parking_lot::Mutex<std::collections::BTreeSet<String>>,
     pub(super) pinned: Pinned,
     /// Parked matches for which somebody waits.
     pub(super) awaited_parked: Mutex<BTreeSet<MatchId>>,
@@ -106,7 +106,7 @@ impl Matches {
             logs: Logs::start(&context),
             capacity,
             under_way: UnderWay::default(),
-            summoning: Summoning::default(),
+            summoning: Default::default(),
             pinned: Pinned::default(),
             awaited_parked: Mutex::default(),
             shared_pages: SharedPages::default(),

@@ -16,16 +16,12 @@ use rookery_store::MatchRow;
 use crate::matches::Matches;
 use crate::modules::unavailable;
 
-/// The zones on demand that this node is making. They count towards their pattern's bound before the store has them.
-#[derive(Debug, Default)]
-pub(crate) struct Summoning(Mutex<BTreeSet<String>>);
-
-/// Takes a name out of [`Summoning`] when its caller is done or has given up.
-struct Summoned<'a>(&'a Summoning, &'a str);
+/// Takes a name out of those that this node is making, when its caller is done or has given up.
+struct Summoned<'a>(&'a Mutex<BTreeSet<String>>, &'a str);
 
 impl Drop for Summoned<'_> {
     fn drop(&mut self) {
-        self.0.0.lock().remove(self.1);
+        self.0.lock().remove(self.1);
     }
 }
 
@@ -66,11 +62,10 @@ impl Matches {
         let (prefix, max) = (format!("{world}/{prefix}"), pattern.max.unwrap_or(Zone::DEFAULT_MAX));
         let _summoned = self
             .summoning
-            .0
             .lock()
             .insert(name.to_owned())
             .then(|| Summoned(&self.summoning, name));
-        let mut names = self.summoning.0.lock().clone();
+        let mut names = self.summoning.lock().clone();
         let stored = store.zones_named(&prefix).await.map_err(|error| unavailable(&error))?;
         if let Some((_, id)) = stored.iter().find(|(stored, _)| stored == name) {
             return Ok(Some(*id));

@@ -15,6 +15,7 @@ pub mod listener;
 mod match_channels;
 pub mod registry;
 mod requests;
+mod seat_request;
 pub mod services;
 mod settlement;
 mod shortcut;

@@ -41,10 +41,10 @@ pub use self::inputs::ClientInput;
 use self::refusals::outcome_unknown;
 pub use self::refusals::over;
 use self::requests::{Detaching, Pending};
-pub use self::requests::{JoinOptions, SeatRequest};
 use self::seats::LocalSeat;
 use self::state::LinkState;
 use super::listener::Listener;
+pub use crate::seat_request::{JoinOptions, SeatRequest};
 
 /// How long joins, leaves and inputs without a number wait for an answer while the owner cannot be reached: 10 s, in
 /// which a take-over is done, and 5 s more.

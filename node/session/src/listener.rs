@@ -13,7 +13,7 @@ use rookery_protocol::peer::last_view::LastView;
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
 use rookery_state::inputs::InputSchema;
 
-use crate::link::SeatRequest;
+use crate::seat_request::SeatRequest;
 
 /// Where a player was transferred.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -171,7 +171,7 @@ pub struct HostPart {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) forwards: BTreeMap<PlayerId, Forward>,
     #[serde(default, skip_serializing_if = "Departures::is_empty")]
-    pub(crate) departures: Departures,
+    pub(crate) departures: Box<Departures>,
     /// The match is to end in this way, as soon as no transfer is under way.
     #[serde(default)]
     pub(crate) finishing: Option<Finishing>,
@@ -223,7 +223,7 @@ impl HostPart {
             posted: BTreeMap::new(),
             mailed: 0,
             forwards: BTreeMap::new(),
-            departures: Departures::default(),
+            departures: Box::default(),
             finishing: None,
             collections: BTreeSet::new(),
             traps: BTreeMap::new(),

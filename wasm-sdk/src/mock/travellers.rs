@@ -3,25 +3,23 @@
 
 use std::collections::BTreeMap;
 
+use super::outputs::Output;
 use super::recorder::Occupant;
-use super::{Host, Output, Sender};
-use crate::context::REFUSED_FOR;
-use crate::matches::Match;
 use crate::payload::Payload;
-use crate::types::{Failure, Seat, To};
+use crate::types::{Seat, To};
 
 #[derive(Default)]
 pub(super) struct Travellers {
-    by_old_seat: BTreeMap<Seat, Traveller>,
+    pub(super) by_old_seat: BTreeMap<Seat, Traveller>,
     /// The request whose failure `answer` is being told.
     pub(super) failed: Option<u32>,
 }
 
 #[derive(Clone)]
-struct Traveller {
-    occupant: Occupant,
-    request: u32,
-    ctx: Payload,
+pub(super) struct Traveller {
+    pub(super) occupant: Occupant,
+    pub(super) request: u32,
+    pub(super) ctx: Payload,
     kept: Vec<Payload>,
 }
 
@@ -69,25 +67,5 @@ impl Travellers {
             !has_arrived
         });
         outputs
-    }
-}
-
-impl<M: Match> Host<M> {
-    /// Refuses the transfer of the player who had this seat. `answer` gets [`Failure::Refused`] with this
-    /// [reason](crate::Context::refusal_reason), and the player returns through `join`. Returns their new seat.
-    ///
-    /// # Panics
-    /// When nobody is being transferred from the seat, or the match refuses the player.
-    pub fn refuse_transfer(&mut self, seat: Seat, reason: &str) -> Seat {
-        let traveller = self.ctx.host.travellers.by_old_seat.get(&seat).cloned();
-        let traveller = traveller.expect("nobody is being transferred from this seat");
-        self.answer(traveller.request, Err(Failure::Other([REFUSED_FOR, reason].concat())));
-        let from = Sender {
-            id: self.id().to_owned(),
-            module: M::manifest().name,
-        };
-        let Occupant { player_id, role, .. } = traveller.occupant;
-        let seated = self.admit(&player_id, role, traveller.ctx, Some(from));
-        seated.expect("a match may not refuse a player who comes back")
     }
 }

@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rookery_protocol::error::Refusal;
+use rookery_protocol::peer::replication::Changes;
 use rookery_protocol::peer::{HandedStream, MailMessage, MatchFailure, Over, Receipt};
 use rookery_protocol::trouble::{Occurrence, TroubleKind};
 use rookery_protocol::{MatchId, NodeLife, PlayerId, SessionId};
+use rookery_store::PlaceChanges;
 use tokio::sync::oneshot;
 
 use rookery_runtime::matches::effect::{Effect, EffectId};
@@ -14,7 +16,7 @@ use rookery_runtime::matches::machine::LogLevel;
 use rookery_runtime::matches::recording::MatchCapture;
 use rookery_runtime::wasm::Image;
 
-use super::ledger::LedgerWrite;
+use super::copy::CapturedRoom;
 
 /// What the caller must do after a step, in order.
 #[derive(Debug)]
@@ -71,6 +73,23 @@ impl RoomEffect {
     pub(super) fn trouble(kind: TroubleKind, example: impl Into<String>) -> Self {
         Self::Trouble(Box::new(Occurrence::new(kind, example)))
     }
+}
+
+/// One write of a zone.
+#[derive(Debug)]
+pub struct LedgerWrite {
+    pub world: String,
+    pub journal: Option<JournalWrite>,
+    pub places: PlaceChanges,
+    /// What a zone that is over has received from each sender.
+    pub receipts: Option<Vec<Receipt>>,
+}
+
+/// A part of a zone's journal, with the last event that it includes.
+#[derive(Debug, Clone)]
+pub enum JournalWrite {
+    Base { last: u64, room: Box<CapturedRoom> },
+    Records { after: u64, last: u64, changes: Changes },
 }
 
 /// The state of a match that is handed over to another node.

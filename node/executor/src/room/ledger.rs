@@ -13,16 +13,14 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use rookery_protocol::PlayerId;
-use rookery_protocol::peer::Receipt;
 use rookery_runtime::matches::effect::Effect;
 use rookery_runtime::matches::machine::Match;
-use rookery_store::{PlaceChanges, op};
+use rookery_store::op;
 
 use self::journal::Journal;
-pub use self::journal::JournalWrite;
 pub(super) use self::places::{Claimed, Places, Waiter, waits_for_writes};
 use super::config::RoomConfig;
-use super::effect::{MatchEnd, RoomEffect};
+use super::effect::{LedgerWrite, MatchEnd, RoomEffect};
 use super::mail::receipt_for;
 
 /// The pauses before a write is repeated. The first failure is often only a change of the epoch.
@@ -31,16 +29,6 @@ const RETRY_MAX_MS: u64 = 500;
 
 /// Beyond this many waiting outputs, those that their senders repeat are dropped.
 const HELD_MAX: usize = 1_024;
-
-/// One write of a zone.
-#[derive(Debug)]
-pub struct LedgerWrite {
-    pub world: String,
-    pub journal: Option<JournalWrite>,
-    pub places: PlaceChanges,
-    /// What a zone that is over has received from each sender.
-    pub receipts: Option<Vec<Receipt>>,
-}
 
 #[derive(Debug)]
 struct UnderWay {

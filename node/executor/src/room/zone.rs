@@ -20,8 +20,8 @@ use rookery_runtime::matches::machine::{GivenUp, LogLevel};
 use rookery_store::Title;
 
 use super::config::ZoneRules;
-use super::ledger::{Claimed, Ledger, LedgerWrite, Waiter};
-use super::{Room, RoomEffect, mail};
+use super::ledger::{Claimed, Ledger, Waiter};
+use super::{LedgerWrite, Room, RoomEffect, mail};
 
 /// The reason of a kick that gives up a player's `leave`, which keeps trapping.
 pub(super) const ABANDON: &str = "abandon";

@@ -4,18 +4,17 @@
 
 use std::sync::Arc;
 
-use rookery_protocol::client::{JoinRole, ResumedMatch, Role, ServerMessage};
+use rookery_protocol::client::{JoinRole, Role, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::Attachment;
 use rookery_protocol::peer::admission::{GateVerdict, JoinTerms, PlaceTicket, zone_that_needs_place};
-use rookery_protocol::peer::seats::Via;
 use rookery_protocol::peer::{Asked, JoinRequest, Returning, UpBody, WirePayload};
 use rookery_protocol::{MatchId, Seat, SessionId};
-use tokio::sync::oneshot;
 
 use super::refusals::{closed, gate_is_late, not_joined, unavailable};
 use super::{HOLD_MS, MatchLink, RESEND_AFTER_MS, Route, Uplink};
 use crate::listener::Listener;
+use crate::seat_request::{JoinOptions, JoinReply, SeatRequest};
 
 /// A join or a leave that the owner has not answered.
 pub(super) struct Pending<L> {
@@ -127,48 +126,6 @@ pub(super) enum PendingKind {
     Join(JoinOptions),
     Leave { seat: Seat, number: u64 },
 }
-
-/// How a session joins a match.
-#[derive(Debug, Clone)]
-pub struct JoinOptions {
-    pub role: JoinRole,
-    pub ctx: WirePayload,
-    /// The match from which the player was transferred to this one. They have a seat here already, or will in a moment.
-    pub moved_from: Option<MatchId>,
-    /// What the client has of the match, if it was in it before. A client that keeps its seat is not told of it by
-    /// `match.joined`: the caller tells it.
-    pub returning: Option<Returning>,
-    pub password: Option<String>,
-    /// The search that has led to the match.
-    pub via: Option<Via>,
-    /// Set by the entry of a world. Any other join that a zone sends there is passed on to it.
-    pub place: Option<PlaceTicket>,
-}
-
-/// A session asks for a seat in a match.
-pub struct SeatRequest<L> {
-    pub session: Arc<L>,
-    pub id: Option<i64>,
-    pub options: JoinOptions,
-    /// Gets the result in place of the client, for a caller that tries another match after a refusal. The client is
-    /// told of a seat in any case.
-    pub reply: Option<JoinReply>,
-}
-
-impl<L: Listener> SeatRequest<L> {
-    /// Refuses the request.
-    pub fn refuse(self, match_id: MatchId, refusal: Refusal) {
-        let since = self.options.returning.map(|returning| returning.seq);
-        match self.reply {
-            // The receiver is gone when the session is closed.
-            Some(reply) => drop(reply.send(Err(refusal))),
-            None => self.session.refuse_join_since(match_id, self.id, since, refusal),
-        }
-    }
-}
-
-/// The seat that the session got.
-pub(super) type JoinReply = oneshot::Sender<Result<ResumedMatch, Refusal>>;
 
 /// A seat whose socket was closed. The owner has not confirmed that it knows.
 pub(super) struct Detaching {

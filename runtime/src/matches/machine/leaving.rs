@@ -6,6 +6,7 @@ use rookery_protocol::{PlayerId, Seat};
 
 use super::Match;
 use super::events::CallResult;
+use crate::matches::effect::Effect;
 use crate::matches::event::Event;
 use crate::matches::output::{Audience, Body};
 use crate::matches::part::Leaver;
@@ -90,7 +91,13 @@ impl HostState {
     fn cancel_transfer(&mut self, seat: Seat, state: SeatState) {
         self.call.host_outputs = 0;
         self.roll_back();
-        let transfer = state.player.and_then(|player| self.part.transfer_of(player));
+        // An earlier transfer of the player may still lack its receipt.
+        let is_of_seat = |effect: &Effect| matches!(effect, Effect::Transfer { seat: left, .. } if *left == seat);
+        let transfer = self
+            .part
+            .outbox
+            .iter()
+            .find_map(|(id, effect)| is_of_seat(effect).then_some(*id));
         self.part.seats.insert(seat, state);
         if let Some(request) = transfer.and_then(|effect| self.part.settle(effect)?.request()) {
             self.call.follow_ups.push(Event::Answer {

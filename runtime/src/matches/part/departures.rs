@@ -81,7 +81,7 @@ impl HostPart {
 
     /// The players whose `leave` is not finished. One may come more than once.
     pub fn leavers(&self) -> impl Iterator<Item = PlayerId> {
-        let Departures { requests, owed, .. } = &self.departures;
+        let Departures { requests, owed, .. } = &*self.departures;
         requests.values().chain(owed.values()).map(|leaver| leaver.player)
     }
 
@@ -115,7 +115,10 @@ impl HostPart {
         } else if leaver.steps == 0 {
             self.departures.owed.remove(&leaver.seat);
         }
-        let requests = effects.iter().filter(|(_, effect)| !effect.is_mail());
+        // An endpoint may take seconds. Only a consistent zone waits for the write that may follow its answer.
+        let is_consistent = self.is_consistent();
+        let counts = |effect: &Effect| !effect.is_mail() && (is_consistent || !is_http(effect));
+        let requests = effects.iter().filter(|(_, effect)| counts(effect));
         self.departures.requests.extend(requests.map(|(id, _)| (*id, leaver)));
     }
 
@@ -149,4 +152,12 @@ impl HostPart {
         let mut earlier = self.outbox.iter().take_while(|(id, _)| id.event <= since);
         earlier.any(|(_, effect)| !effect.is_mail())
     }
+}
+
+fn is_http(effect: &Effect) -> bool {
+    #[derive(Deserialize)]
+    struct Request<'a> {
+        op: &'a str,
+    }
+    matches!(effect, Effect::Backend { json, .. } if serde_json::from_str(json).is_ok_and(|it: Request| it.op == "http"))
 }

@@ -14,7 +14,7 @@ use rookery_runtime::matches::machine::Match;
 use crate::room::config::RoomConfig;
 use crate::room::copy::CapturedRoom;
 use crate::room::copying::renew_base;
-use crate::room::effect::MatchEnd;
+use crate::room::effect::{JournalWrite, MatchEnd};
 
 /// Records are replaced by a base when they take more space than it, and at least this much.
 const RECORDS_BYTES_MIN: usize = 256 << 10;
@@ -24,13 +24,6 @@ const ROW_BYTES: usize = 256;
 
 /// Records are also replaced when a restore would take this long for them, as far as `matches.image_rate` allows.
 const REPLAY_MAX: Duration = Duration::from_secs(2);
-
-/// A part of a zone's journal, with the last event that it includes.
-#[derive(Debug, Clone)]
-pub enum JournalWrite {
-    Base { last: u64, room: Box<CapturedRoom> },
-    Records { after: u64, last: u64, changes: Changes },
-}
 
 /// The cost of what the store has since the last base.
 #[derive(Debug, Default)]

@@ -95,11 +95,13 @@ impl Places {
         let seated = part
             .seats()
             .filter(|(_, seated)| has_place(part, seated.role) && !have_all_left);
-        // A transfer that has no number has not left.
-        let is_here = |player: &PlayerId| {
-            let transfer = part.transfer_of(*player);
-            transfer.is_none_or(|effect| part.posted().values().all(|posted| posted.effect != effect))
-        };
+        // A transfer that has no number has not left, and neither has one that waits for its player's `leave`.
+        let numbered = BTreeSet::from_iter(part.posted().values().map(|posted| posted.effect));
+        let unnumbered = part.outbox().iter().filter(|(id, _)| !numbered.contains(id));
+        let unsent = unnumbered
+            .filter_map(|(_, effect)| effect.traveller())
+            .map(|traveller| traveller.player);
+        let returning = part.pending().filter_map(|event| Some(event.joiner()?.0));
         let others = BTreeSet::from_iter(part.leavers().chain(part.travellers()));
         let title = if is_certain {
             Title::Certain
@@ -107,7 +109,7 @@ impl Places {
             Title::SentBy(None)
         };
         let players = seated.filter_map(|(_, seated)| seated.player);
-        let players = players.chain(others.iter().copied().filter(is_here));
+        let players = players.chain(part.leavers()).chain(unsent).chain(returning);
         self.arrived.extend(players.map(|player| (player, title)));
         others.into_iter().for_each(|player| self.left(player, part, true));
         self.sweep_after = Some(part.event_no());
