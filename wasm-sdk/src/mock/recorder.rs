@@ -518,8 +518,12 @@ impl Imports for Recorder {
             ctx: ctx.into(),
         };
         if self.request(bytes, Some(request), transfer) {
-            self.travellers
-                .depart(seat, self.seats[&seat].clone(), request, ctx.into());
+            self.travellers.depart(
+                seat,
+                (self.seats[&seat].player_id.clone(), self.seats[&seat].role),
+                request,
+                ctx.into(),
+            );
             self.throw_out(seat, LeaveReason::Transferred);
         }
     }

@@ -1,6 +1,5 @@
 //! Lets a test refuse a transfer of a mock match.
 
-use super::recorder::Occupant;
 use super::{Host, Sender};
 use crate::context::REFUSED_FOR;
 use crate::matches::Match;
@@ -20,8 +19,7 @@ impl<M: Match> Host<M> {
             id: self.id().to_owned(),
             module: M::manifest().name,
         };
-        let Occupant { player_id, role, .. } = traveller.occupant;
-        let seated = self.admit(&player_id, role, traveller.ctx, Some(from));
+        let seated = self.admit(&traveller.player_id, traveller.role, traveller.ctx, Some(from));
         seated.expect("a match may not refuse a player who comes back")
     }
 }

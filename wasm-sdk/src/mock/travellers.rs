@@ -4,9 +4,8 @@
 use std::collections::BTreeMap;
 
 use super::outputs::Output;
-use super::recorder::Occupant;
 use crate::payload::Payload;
-use crate::types::{Seat, To};
+use crate::types::{Role, Seat, To};
 
 #[derive(Default)]
 pub(super) struct Travellers {
@@ -17,16 +16,18 @@ pub(super) struct Travellers {
 
 #[derive(Clone)]
 pub(super) struct Traveller {
-    pub(super) occupant: Occupant,
+    pub(super) player_id: String,
+    pub(super) role: Role,
     pub(super) request: u32,
     pub(super) ctx: Payload,
     kept: Vec<Payload>,
 }
 
 impl Travellers {
-    pub(super) fn depart(&mut self, seat: Seat, occupant: Occupant, request: u32, ctx: Payload) {
+    pub(super) fn depart(&mut self, seat: Seat, (player_id, role): (String, Role), request: u32, ctx: Payload) {
         let traveller = Traveller {
-            occupant,
+            player_id,
+            role,
             request,
             ctx,
             kept: Vec::new(),
@@ -51,8 +52,7 @@ impl Travellers {
 
     /// Forgets the journey of a player who has a new seat, and returns the messages that were kept for them.
     pub(super) fn arrive(&mut self, player_id: &str, seat: Seat) -> Vec<Output> {
-        let is_theirs =
-            |old: &Seat, traveller: &mut Traveller| *old != seat && traveller.occupant.player_id == player_id;
+        let is_theirs = |old: &Seat, traveller: &mut Traveller| *old != seat && traveller.player_id == player_id;
         let output = |data| Output {
             to: To::Seat(seat),
             data,

@@ -5,10 +5,11 @@ use rookery_protocol::client::ServerMessage;
 use rookery_protocol::peer::{DownFrame, Item, UpBody};
 use rookery_runtime::matches::part::SEQ_PER_INCARNATION;
 
+use super::JoinOptions;
 use super::ending::EndSource;
 use super::input_queue::Pace;
 use super::refusals::{not_joined, unavailable};
-use super::requests::{JoinOptions, Pending, PendingKind};
+use super::requests::{Pending, PendingKind};
 use super::{MatchLink, RESEND_AFTER_MS, Route, Uplink};
 use crate::listener::{Listener, Moved};
 
