@@ -1,5 +1,5 @@
 //! A node that leaves by `rookery drain`, as an operator sees it and as the players of its zones do: the command waits until it is
-//! gone, and a world of nine zones goes on elsewhere as if nothing had happened.
+//! gone, and nine zones go on elsewhere as if nothing had happened.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Output;
@@ -37,10 +37,10 @@ fn said(output: &Output) -> String {
     said
 }
 
-/// Nine zones on three nodes, three each.
+/// Nine zones on three nodes, three each. Each is a world of its own, so that one player may sit in all.
 async fn nine_zones(mut builder: Builder) -> TestCluster {
     for no in 0..ZONES {
-        builder = builder.set(&format!("worlds.w.zones.z{no}"), "counter");
+        builder = builder.set(&format!("worlds.w{no}.zones.z"), "counter");
     }
     let cluster = builder.start().await;
     cluster.ops(0).publish(counter()).await;
@@ -56,10 +56,11 @@ async fn nine_zones(mut builder: Builder) -> TestCluster {
 /// Which node has each zone, by the zone's match; only the zones that run.
 async fn owners(cluster: &TestCluster, asked: usize) -> BTreeMap<String, String> {
     let (_, body) = cluster.ops(asked).get("/v1/worlds").await;
-    let zones = body["worlds"][0]["zones"].as_array().cloned().unwrap_or_default();
+    let worlds = body["worlds"].as_array().cloned().unwrap_or_default();
     let text = |value: &Value| value.as_str().map(str::to_owned);
-    zones
+    worlds
         .iter()
+        .map(|world| &world["zones"][0])
         .filter(|zone| zone["state"] == "running")
         .filter_map(|zone| Some((text(&zone["match"])?, text(&zone["owner"])?)))
         .collect()
@@ -92,7 +93,7 @@ impl Diary {
     async fn begin(client: &Client) -> Self {
         let mut diary = Self::default();
         for no in 0..ZONES {
-            let joined = client.join(&format!("w/z{no}")).await.expect("the zone runs");
+            let joined = client.join(&format!("w{no}/z")).await.expect("the zone runs");
             let target = joined["match"].as_str().expect("it is a match").to_owned();
             diary.seats.insert(target, joined["seat"].as_u64().expect("a seat"));
         }
@@ -253,7 +254,7 @@ async fn a_zone_that_is_moved_by_hand_is_counted_where_it_went() {
     // The name as it is, without %2F.
     let (status, moved) = cluster
         .ops(0)
-        .post("/v1/matches/w/z0/move", json!({"to": "node-9"}))
+        .post("/v1/matches/w0/z/move", json!({"to": "node-9"}))
         .await;
     assert_eq!((status, &moved["code"]), (404, &json!("node.not_found")), "{moved}");
 }

@@ -134,6 +134,8 @@ async fn zones_on_demand_are_shared_bounded_and_end_when_empty_and_a_refusal_has
     let wish = |zone: &str| json!({"world": "w", "zone": zone, "ctx": "summon"});
     cat.ask("world.enter", wish("dungeon-2")).await.unwrap();
     assert_eq!(told(&cat, "zone").await["zone"], "dungeon-2");
+    let dan = cluster.node(1).guest(Encoding::Json).await;
+    assert_eq!(dan.ask("world.enter", wish("dungeon-3")).await.unwrap()["match"], town);
 
     for (target, reason) in [
         ("dungeon-3", "there are too many such zones"),

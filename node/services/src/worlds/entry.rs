@@ -181,7 +181,13 @@ impl Worlds {
             let entrance = entrance.await?;
             (named, options.ctx) = (entrance.zone, entrance.data);
         }
-        let match_id = self.target_of(entry, rules, named.as_deref()).await?;
+        let match_id = match self.target_of(entry, rules, named.as_deref()).await {
+            // Otherwise a player who has left the world in a dungeon could not return while others play in theirs.
+            Err(Unseated::Refused(refusal)) if refusal.code == ErrorCode::MatchTooMany => {
+                self.target_of(entry, rules, rules.entry_zone()).await?
+            }
+            found => found?,
+        };
         join(entry, match_id, ticket, options).await
     }
 

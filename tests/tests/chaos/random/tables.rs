@@ -24,7 +24,7 @@ use super::record::{Heard, Input, Ms, State, Table, now_ms, time_of_day};
 
 pub(super) const DURABILITIES: [&str; 3] = ["memory", "replicated", "stored"];
 
-/// The zones of the world `isle`, and their modules.
+/// The zones and their modules. Each is a world of its own, since a player may sit in both.
 pub(super) const ZONES: [(&str, &str); 2] = [("beach", "witness-stored"), ("cave", "witness-memory")];
 
 const PLAYERS: usize = 8;
@@ -196,8 +196,11 @@ impl Tables {
     async fn enter(&self, zone: &str, random: &mut StdRng) -> Option<Dealer> {
         let scout = self.0.players.choose(random)?;
         let listed = scout.request("world.list", json!({})).await.ok()?;
-        let zones = listed["worlds"][0]["zones"].as_array()?;
-        let id = zones.iter().find(|listed| listed["zone"] == zone)?["match"].as_str()?;
+        let world = listed["worlds"]
+            .as_array()?
+            .iter()
+            .find(|world| world["world"] == zone)?;
+        let id = world["zones"][0]["match"].as_str()?;
         let is_new = !self
             .0
             .tables
