@@ -40,7 +40,7 @@ use rookery_services::content::Item;
 use rookery_services::dispatch::Services;
 use rookery_services::social::Social;
 use rookery_session::hub::Hub;
-use rookery_store::{ContentWrite, FinalStatus, MatchKind, MatchRow, MatchStatus, RecordQuery, RecordRow};
+use rookery_store::{ContentWrite, MatchRow, RecordQuery, RecordRow};
 
 use self::views::{
     in_ms, record_view, refused_view, saved_view, source_view, suspicion_view, view_of_peer, view_of_row,
@@ -539,20 +539,7 @@ impl Operations for Operator {
     }
 
     async fn end_match(&self, target: &str) -> Result<(), Refusal> {
-        let Err(refusal) = self.order(target, |target| PeerRequest::End { target }).await else {
-            return Ok(());
-        };
-        // A zone whose journal cannot be replayed has no room that could end it.
-        let row = self.row(target).await?;
-        let is_unrestored = row.kind == MatchKind::Zone && row.status == MatchStatus::Starting && row.incarnation > 0;
-        match is_unrestored
-            && matches!(
-                self.parts.matches.end_parked(&row, FinalStatus::Ended, None).await,
-                Ok(true)
-            ) {
-            true => Ok(()),
-            false => Err(refusal),
-        }
+        self.order(target, |target| PeerRequest::End { target }).await
     }
 
     async fn kick(&self, target: &str, request: KickRequest) -> Result<(), Refusal> {

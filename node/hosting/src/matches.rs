@@ -70,6 +70,8 @@ pub struct Matches {
     pub(super) fence: Fence,
     capacity: Capacity,
     pub(super) under_way: UnderWay,
+    /// The zones of this node whose journals could not be replayed at the last try, with their epochs.
+    pub(super) unrestorable: parking_lot::Mutex<std::collections::BTreeMap<rookery_protocol::MatchId, u64>>,
     /// The zones on demand that this node is making. They count towards their pattern's bound before the store has them.
     pub(super) summoning: parking_lot::Mutex<std::collections::BTreeSet<String>>,
     pub(super) pinned: Pinned,
@@ -107,6 +109,7 @@ impl Matches {
             capacity,
             under_way: UnderWay::default(),
             summoning: Default::default(),
+            unrestorable: Default::default(),
             pinned: Pinned::default(),
             awaited_parked: Mutex::default(),
             shared_pages: SharedPages::default(),

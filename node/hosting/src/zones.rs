@@ -11,7 +11,7 @@ use rookery_executor::room::{WorldRules, ZoneRules};
 use rookery_protocol::MatchId;
 use rookery_protocol::client::Payload;
 use rookery_protocol::error::{ErrorCode, Refusal};
-use rookery_store::MatchRow;
+use rookery_store::{Cas, FinalStatus, Finish, MatchRow};
 
 use crate::matches::Matches;
 use crate::modules::unavailable;
@@ -41,6 +41,21 @@ impl Matches {
     pub(crate) fn zone_rules(&self, row: &MatchRow) -> ZoneRules {
         let name = row.name.as_deref().filter(|name| name.contains('/'));
         name.and_then(|name| self.world_rules().of(name)).unwrap_or_default()
+    }
+
+    /// Ends a zone of this node whose journal cannot be replayed, and so without any `leave`. Returns whether it was one.
+    pub async fn end_unrestorable(&self, id: MatchId) -> bool {
+        let Some(epoch) = self.unrestorable.lock().remove(&id) else {
+            return false;
+        };
+        let finish = Finish {
+            id,
+            epoch,
+            status: FinalStatus::Failed,
+            outcome: None,
+            reason: Some("not_restored".into()),
+        };
+        matches!(self.context.store().finish_match(finish).await, Ok(Cas::Done))
     }
 
     /// Returns the zone on demand with this full name, which is made unless it exists. None if no pattern has the name.

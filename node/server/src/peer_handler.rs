@@ -331,7 +331,8 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
             held.map_or(PeerAnswer::NotHere, PeerAnswer::State)
         }
         PeerRequest::End { target: match_id } => {
-            found(node.matches.executor().end(match_id, EndReason::Operator).await)
+            let is_ended = node.matches.executor().end(match_id, EndReason::Operator).await;
+            found(is_ended || node.matches.end_unrestorable(match_id).await)
         }
         PeerRequest::Sessions { player } => {
             let sessions = node.hub.sessions().of_player(player);

@@ -6,6 +6,7 @@ use rookery_protocol::client::Role;
 use rookery_protocol::output::Attachment;
 use rookery_protocol::peer::TransferredPlayer;
 use rookery_protocol::{PlayerId, Seat};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 /// Identifies an effect for ever, together with the match's id. The order is that in which the effects were made.
@@ -93,6 +94,16 @@ pub enum Effect {
 /// The first number of the requests that a script awaits. Their promises are not part of what `save` returns.
 pub const FIRST_AWAITED: u32 = 1 << 31;
 
+/// The fields of a request of the backend that concern the match's owner.
+#[derive(Deserialize)]
+struct BackendRequest {
+    op: String,
+    key: Option<IgnoredAny>,
+    strict: Option<IgnoredAny>,
+    #[serde(default)]
+    ops: Vec<BackendRequest>,
+}
+
 /// Stands before the target of mail that may be lost. No name begins with U+0000.
 const LOSSY: &str = "\0~";
 
@@ -135,6 +146,28 @@ impl Effect {
             | Self::ContentRead { .. }
             | Self::Backend { .. } => None,
         }
+    }
+
+    fn backend_request(&self) -> Option<BackendRequest> {
+        match self {
+            Self::Backend { json, .. } => serde_json::from_str(json).ok(),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn is_http(&self) -> bool {
+        self.backend_request().is_some_and(|request| request.op == "http")
+    }
+
+    /// Whether it is a write of a value, or a commit with one.
+    pub(crate) fn writes_value(&self) -> bool {
+        let has_put = |request: BackendRequest| request.ops.iter().any(|op| op.op == "put");
+        matches!(self, Self::StorageWrite { .. }) || self.backend_request().is_some_and(has_put)
+    }
+
+    /// Whether it is a commit that a node of 0.4.0 takes for invalid, also when it repeats one that was applied.
+    pub fn is_keyless_or_strict(&self) -> bool {
+        (self.backend_request()).is_some_and(|it| it.op == "commit" && (it.key.is_none() || it.strict.is_some()))
     }
 
     /// The target and the data of mail that may be lost.

@@ -27,7 +27,9 @@ export default class {
 
   leave(ctx, seat, reason) {
     const { id, gold } = this.heroes.get(seat);
-    ctx.storageOf(id, "heroes").write(0, "hero", { zone: this.zone, gold, reason });
+    const hero = { zone: this.zone, gold, reason };
+    if (gold > 0) ctx.storageOf(id, "heroes").write(0, "hero", hero);
+    else ctx.commit().put(id, "heroes", "hero", hero).add(id, "debts", gold);
     this.heroes.delete(seat);
     if (IS_LEAVE_BROKEN) throw new Error("leave is broken");
   }
@@ -35,6 +37,7 @@ export default class {
   async message(ctx, seat, [what, target]) {
     const hero = this.heroes.get(seat);
     if (what === "spend") hero.gold--;
+    if (what === "lose") hero.gold = target;
     if (what === "go") return ctx.mail.transfer(seat, seat, `w/${target}`, hero);
     if (what === "wave") return ctx.mail.tell(0, `w/${target}`, "wave", { lossy: true });
     if (what === "draw") return ctx.send(seat, { drawn: crypto.randomUUID() });

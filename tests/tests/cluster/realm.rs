@@ -315,3 +315,17 @@ async fn a_traveller_from_outside_the_world_gets_no_second_seat() {
         .await;
     assert_eq!(enter(&ana).await, arrived["match"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_player_whose_last_commit_is_refused_is_held_and_one_whose_commit_is_applied_is_not() {
+    let cluster = world(1, true, REALM).await;
+    for gold in [0, -5] {
+        let (_, ana, town) = hero(&cluster).await;
+        ana.send_unnumbered(&town, json!(["lose", gold])).await;
+        told(&ana, "lose").await;
+        ana.ask("match.leave", json!({"match": town})).await.unwrap();
+        let entered = ana.ask("world.enter", json!({"world": "w"})).await;
+        assert_eq!(entered.is_ok(), gold == 0, "{entered:?}");
+    }
+    metric_becomes(&cluster, 0, "rookery_matches_waiting", 1.0).await;
+}

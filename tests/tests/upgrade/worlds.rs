@@ -1,7 +1,7 @@
 //! Worlds beside a node of the released version: an ordinary one has one seat for each player, and a consistent one waits or stays away from it.
 
-use rookery_tests::harness::placed::move_to;
-use rookery_tests::harness::{Account, Client, Encoding, TestCluster, eventually, until};
+use rookery_tests::harness::placed::{move_to, output, pair};
+use rookery_tests::harness::{Account, Client, Encoding, TestCluster, eventually, publish_script, until};
 use serde_json::json;
 
 use super::released::Released;
@@ -97,4 +97,28 @@ async fn a_consistent_world_waits_for_the_released_node_to_leave_and_is_never_gi
         cluster.ops(1).match_view(cave).await["players"] == 1
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
+async fn a_commit_without_a_key_is_not_made_while_the_released_node_may_repeat_it() {
+    const SHOP: &str = r#"export default class {
+      static manifest = { name: "shop", durability: "replicated", backend: true };
+      async message(ctx, seat) {
+        ctx.send(seat, await ctx.commit().add(null, "gold", 1).then(() => "made", (error) => error.message));
+      }
+    }"#;
+    let builder = TestCluster::builder(2).program_on(1, &Released::find().program());
+    let cluster = builder.start().await;
+    let file = cluster.dir().join("match.js");
+    std::fs::write(&file, SHOP).unwrap();
+    publish_script(&cluster, file).await;
+    let ana = cluster.node(0).guest(Encoding::Json).await;
+    let id = ana.create("shop").await;
+    move_to(&cluster, &id, 0).await;
+    assert_eq!(pair(&cluster, 0, &id).await, (0, 1));
+    ana.join(&id).await.unwrap();
+    ana.send_unnumbered(&id, json!(1)).await;
+    let said = output(&ana, &id, |data| data.is_string()).await.to_string();
+    assert!(said.contains("unavailable"), "{said}");
 }

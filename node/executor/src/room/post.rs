@@ -13,7 +13,7 @@ use rookery_runtime::matches::refusal;
 
 use super::mail::{self, Absence, Fate};
 use super::transfers::Follower;
-use super::zone::Arrival;
+use super::zone::{Arrival, SEATED_ALREADY};
 use super::{Room, RoomEffect};
 
 impl Room {
@@ -146,8 +146,10 @@ impl Room {
             MailBody::Player(traveller) => {
                 let (player, from) = (traveller.player, message.from);
                 let arrival = self.admit_traveller(node, &message, player);
-                if matches!(arrival, Arrival::Waits) {
-                    return;
+                match arrival {
+                    Arrival::Waits => return,
+                    Arrival::Refused => return self.apply(now_ms, mail::refusal(&message, SEATED_ALREADY), out),
+                    Arrival::OfWorld | Arrival::Claimed => {}
                 }
                 self.apply(now_ms, mail::event_of(&self.game, message), out);
                 let is_seated = self.applied.refused.take().is_none();

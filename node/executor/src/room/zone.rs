@@ -29,6 +29,9 @@ pub(super) const ABANDON: &str = "abandon";
 /// The reason with which a player loses a seat because they have one in another zone.
 const ELSEWHERE: &str = "elsewhere";
 
+/// Why a traveller from outside is refused.
+pub(super) const SEATED_ALREADY: &str = "the player is in this world already";
+
 /// The pause after a `leave` has trapped, before the next one that is owed is tried. Each try is undone and logged.
 const LEAVE_AGAIN_MS: u64 = 1_000;
 
@@ -64,6 +67,8 @@ pub(super) enum Arrival {
     /// From outside, with a place.
     Claimed,
     Waits,
+    /// From outside, and the player has a place in the world.
+    Refused,
 }
 
 impl Room {
@@ -225,6 +230,10 @@ impl Room {
             let is_back = (part.posted().values()).any(|posted| (posted.effect, posted.to) == (transfer, message.from));
             return if is_back { Arrival::OfWorld } else { Arrival::Waits };
         }
+        // That may take long, and the sender's other mail would wait behind this.
+        if part.owed_leaves().any(|(_, owed, _)| owed == player) {
+            return Arrival::Refused;
+        }
         if part.leavers().chain(part.travellers()).any(|held| held == player) {
             return Arrival::Waits;
         }
@@ -254,11 +263,7 @@ impl Room {
             return;
         }
         if self.life.end().is_none() && mail::is_next(self.game.part(), &message) {
-            self.apply(
-                now_ms,
-                mail::refusal(&message, "the player is in this world already"),
-                out,
-            );
+            self.apply(now_ms, mail::refusal(&message, SEATED_ALREADY), out);
         }
         self.take_mail(now_ms, from, message, out);
     }

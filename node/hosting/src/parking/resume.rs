@@ -105,7 +105,7 @@ impl Matches {
         }
     }
 
-    /// Ends a match that no node can run, such as a parked one, and so without its last call. Returns whether its row was unchanged.
+    /// Ends a parked match that no node can run, and so without its last call. Returns whether it was still parked.
     ///
     /// # Errors
     /// The store's.

@@ -26,9 +26,13 @@ impl Matches {
         }
         self.executor.expect_matches();
         match self.replay_journal(row, pieces).await {
-            Ok(()) => Ok(true),
+            Ok(()) => {
+                self.unrestorable.lock().remove(&row.id);
+                Ok(true)
+            }
             Err(refusal) if super::may_pass(&refusal) => Err(refusal),
             Err(refusal) => {
+                self.unrestorable.lock().insert(row.id, row.configuration.epoch);
                 let why = format!(
                     "the zone cannot be restored, and its players wait until it is or is ended: {}",
                     refusal.message

@@ -226,12 +226,25 @@ impl Match {
             },
             None => None,
         };
-        if let Some(write @ Effect::StorageWrite { .. }) = &settled {
-            self.host().call.is_written = match outcome.as_ref().map_err(String::as_str) {
-                Ok(_) | Err("conflict" | "not_found") if write.is_awaited() => None,
-                Ok(_) | Err("conflict" | "not_found") => Some(true),
-                Err(_) => Some(false),
+        let host = self.host();
+        if let Some((leaver, write)) = host
+            .call
+            .leaver
+            .zip(settled.as_ref())
+            .filter(|(_, it)| it.writes_value())
+        {
+            let is_written = match outcome.as_ref().map_err(String::as_str) {
+                Ok(entries) if matches!(write, Effect::Backend { .. }) => {
+                    entries.first().is_some_and(|entry| entry.data.starts_with(br#"{"ok""#))
+                }
+                // A condition that does not hold is the game's own matter.
+                Ok(_) | Err("conflict" | "not_found") => true,
+                Err(_) => false,
             };
+            if is_written {
+                host.part.departures.note_written(leaver);
+            }
+            host.call.is_written = Some(is_written).filter(|_| !is_written || !write.is_awaited());
         }
         if let (Some(Effect::Transfer { seat, .. }), Err(error)) = (&settled, outcome)
             && refusal::has_reason(error)

@@ -51,6 +51,13 @@ impl Departures {
         self.owed.remove(&seat);
     }
 
+    /// A write of this player has succeeded. It makes up for one that had failed at an earlier step.
+    pub(crate) fn note_written(&mut self, leaver: Leaver) {
+        if (self.owed.get(&leaver.seat)).is_some_and(|owed| (1..leaver.steps).contains(&owed.steps)) {
+            self.owed.remove(&leaver.seat);
+        }
+    }
+
     /// Whether the seat has had its `leave` because the zone ends.
     pub(crate) fn has_ended(&self, seat: Seat) -> bool {
         seat <= self.ended_to
@@ -117,7 +124,7 @@ impl HostPart {
         }
         // An endpoint may take seconds. Only a consistent zone waits for the write that may follow its answer.
         let is_consistent = self.is_consistent();
-        let counts = |effect: &Effect| !effect.is_mail() && (is_consistent || !is_http(effect));
+        let counts = |effect: &Effect| !effect.is_mail() && (is_consistent || !effect.is_http());
         let requests = effects.iter().filter(|(_, effect)| counts(effect));
         self.departures.requests.extend(requests.map(|(id, _)| (*id, leaver)));
     }
@@ -152,12 +159,4 @@ impl HostPart {
         let mut earlier = self.outbox.iter().take_while(|(id, _)| id.event <= since);
         earlier.any(|(_, effect)| !effect.is_mail())
     }
-}
-
-fn is_http(effect: &Effect) -> bool {
-    #[derive(Deserialize)]
-    struct Request<'a> {
-        op: &'a str,
-    }
-    matches!(effect, Effect::Backend { json, .. } if serde_json::from_str(json).is_ok_and(|it: Request| it.op == "http"))
 }
