@@ -624,11 +624,11 @@ export interface Requests {
   };
   /** Lists the configured worlds and their zones. The answer is at most a second old. */
   "world.list": Record<never, never>;
-  /** Takes a seat in a zone of a world. A zone is a match named `<world>/<zone>`, and behaves like any other match. Refused with `world.not_found`, `world.not_online`, `match.too_many`, `match.full`, `match.refused`, `match.input_failed`, `forbidden`. */
+  /** Takes a seat in a zone of a world. A zone is a match named `<world>/<zone>`, and behaves like any other match. Refused with `world.not_found`, `world.not_online`, `match.too_many`, `match.full`, `match.refused`, `match.input_failed`, `forbidden`, `unavailable`. */
   "world.enter": {
     /** The world's name. */
     world: string;
-    /** The zone's name. Default: the zone in which the player already has a seat, or else the world's entry. */
+    /** The zone's name. Default: the zone in which the player already has a seat, or else the world's entry. For a new seat, the world's gate `enter` has the last word. */
     zone?: string;
     /** As in `match.join`. Default: nothing. */
     ctx?: Payload;
@@ -1314,7 +1314,7 @@ export interface Pushes {
   "match.waiting": {
     /** The match's id. */
     match: string;
-    /** `owner`: the match's node is being replaced. `backup`: its backup is being replaced. `store`: the match's node is waiting for the database. `parked`: the server is restarting, and the match continues after it. */
+    /** `owner`: the match's node is being replaced. `backup`: its backup is being replaced. `store`: the match's node is waiting for the database. `parked`: the server is restarting, and the match continues after it. `transfer`: the match runs, but this player has waited for 2 s on their way to another; `match.moved` follows. */
     why: string;
   };
   /** Push. Inputs up to `n` were applied, and their results are in the outputs up to `seq`. The client may discard those inputs. Sent before the next `match.data` to this client, and within 100 ms. */
@@ -1337,7 +1337,7 @@ export interface Pushes {
     /** The current players. Absent when the match runs on a node of an earlier version. */
     players?: PlayerInfo[];
   };
-  /** Push. The match transferred the player to another match or zone, and the session followed. The old match sends nothing more. `to` and the following fields describe the new seat, as in `match.joined`; published values and messages for that seat follow. If the target refused the player, was full or had ended, `to` is the old match, with a new seat. The input that caused the transfer is applied and answered normally. Later inputs to the old match are dropped: with `id` they are refused with `match.not_joined`, without it there is no answer. The new seat's inputs are numbered from 1. Joining the old match again is `unavailable` until the transfer is decided. A disconnected player is moved too, and has the new match's grace period to return. If the old match is lost with its node, `match.lost` may arrive for it first. */
+  /** Push. The match transferred the player to another match or zone, and the session followed. The old match sends nothing more. `to` and the following fields describe the new seat, as in `match.joined`; published values and messages for that seat follow. If the target refused the player, was full or had ended, `to` is the old match, with a new seat. The input that caused the transfer is applied and answered normally. Later inputs to the old match are dropped: with `id` they are refused with `match.not_joined`, without it there is no answer. The new seat's inputs are numbered from 1. Joining the old match again is `unavailable` until the transfer is decided. A disconnected player is moved too, and has the new match's grace period to return. If the old match is lost with its node, `match.lost` may arrive for it first. A player whose transfer is refused is moved to a new seat in the same match, after an `error` without `id` that has the code `match.refused`, and `match` and `reason` in its details. */
   "match.moved": {
     /** The match that the player was in. */
     match: string;
