@@ -141,7 +141,7 @@ await play("datagrams.mjs", Tab, 300, async (stage, { first: binary, second: dir
     const frame = await (await card.locator("iframe").elementHandle()).contentFrame();
     await uses(frame, "datagrams");
     await frame.evaluate(watch);
-    const node = { ask: async (route) => (await fetch(`http://${ops}${route}`)).text() };
+    const node = { metrics: async () => (await fetch(`http://${ops}/metrics`)).text() };
     const lost = () => metric(node, 'rookery_datagrams_lost_total{direction="in"}');
     const before = await lost();
     await card.locator("[name=loss]").fill("20");
