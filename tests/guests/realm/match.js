@@ -14,6 +14,7 @@ export const gates = {
 export default class {
   static manifest = { name: "realm", maxPlayers: 20, quickPlay: false, graceMs: 60000, durability: "stored", backend: true };
   heroes = new Map();
+  written = 0;
 
   start(_ctx, { name }) {
     this.zone = name.split("/")[1];
@@ -40,6 +41,7 @@ export default class {
     if (what === "lose") hero.gold = target;
     if (what === "go") return ctx.mail.transfer(seat, seat, `w/${target}`, hero);
     if (what === "wave") return ctx.mail.tell(0, `w/${target}`, "wave", { lossy: true });
+    if (what === "count") setInterval(() => ctx.mail.tell(0, `w/${target}`, [++this.written, hero.gold]), 50);
     if (what === "draw") return ctx.send(seat, { drawn: crypto.randomUUID() });
     if (what === "key") return ctx.send(seat, await ctx.commit("key").add(hero.id, "swords", target));
     if (what === "buy") {
@@ -51,6 +53,7 @@ export default class {
 
   receive(ctx, _sender, heard) {
     if (heard === "wave") ctx.send("everyone", { heard });
+    else ctx.send("everyone", { letter: heard });
   }
 
   answer(ctx, seat, { error, reason }) {

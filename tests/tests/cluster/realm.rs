@@ -72,6 +72,17 @@ async fn act(client: &Client, zone: &str, what: &str) -> Value {
     told(client, what).await[what].clone()
 }
 
+/// An input without a number may be lost while its zone moves, so it is sent until it is applied.
+async fn insist(client: &Client, zone: &str, data: Value) {
+    until("the input is applied", async || {
+        client
+            .ask("match.send", json!({"match": zone, "data": data}))
+            .await
+            .ok()
+    })
+    .await;
+}
+
 async fn go(client: &Client, from: &str, to: &str) -> String {
     client.send_unnumbered(from, json!(["go", to])).await;
     client.push_of("match.moved").await["to"].as_str().unwrap().to_owned()
@@ -196,7 +207,7 @@ async fn in_an_outage_play_and_lossy_mail_go_on_and_a_door_waits_and_says_so() {
     let ((_, ana, town), (_, ben, _)) = (hero(&cluster).await, hero(&cluster).await);
     let cave = go(&ben, &town, "cave").await;
     move_to(&cluster, &town, 0).await;
-    ana.send_unnumbered(&town, json!(["wave", "cave"])).await;
+    insist(&ana, &town, json!(["wave", "cave"])).await;
     told(&ben, "heard").await;
     for zone in [&town, &cave] {
         eventually("it has a backup", async || {
@@ -214,6 +225,37 @@ async fn in_an_outage_play_and_lossy_mail_go_on_and_a_door_waits_and_says_so() {
     outage.end().await;
     assert_eq!(ana.push_of("match.moved").await["to"], cave);
     assert_eq!(told(&ana, "zone").await["gold"], 99);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn steady_mail_comes_once_and_in_order_while_a_zone_moves_to_its_partner_and_away() {
+    for is_consistent in [false, true] {
+        let cluster = world(2, is_consistent, REALM).await;
+        let ((_, ana, town), (_, ben, _)) = (hero(&cluster).await, hero(&cluster).await);
+        let cave = go(&ben, &town, "cave").await;
+        insist(&ana, &town, json!(["count", "cave"])).await;
+        insist(&ben, &cave, json!(["count", "town"])).await;
+        move_to(&cluster, &town, 0).await;
+        let mut read = [0, 0];
+        for round in 0..25 {
+            // So that the moves meet every moment between two letters.
+            tokio::time::sleep(Duration::from_millis(round as u64 * 2)).await;
+            move_to(&cluster, &cave, round % 2).await;
+            // A letter has its number and its writer's gold, which tells whether it was written after this move.
+            insist(&ana, &town, json!(["lose", round])).await;
+            insist(&ben, &cave, json!(["lose", round])).await;
+            for (reader, read) in [&ana, &ben].into_iter().zip(&mut read) {
+                loop {
+                    let letter = told(reader, "letter").await["letter"].clone();
+                    *read += 1;
+                    assert_eq!(letter[0], *read);
+                    if letter[1] == round {
+                        break;
+                    }
+                }
+            }
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
