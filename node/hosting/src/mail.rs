@@ -251,7 +251,7 @@ impl MailRouter {
         }
     }
 
-    /// What a zone that is over has received from each sender.
+    /// Reads the final receipts of an ended zone, which tell each sender what has arrived. None if the store has none.
     async fn last_receipts(&self, zone: MatchId) -> Result<Option<Vec<Receipt>>, StoreError> {
         let stored = self.matches.context.store().read_last_receipts(zone).await?;
         Ok(stored.and_then(|bytes| peer::decode(&bytes).ok()))

@@ -19,8 +19,8 @@ pub struct JoinOptions {
     pub ctx: WirePayload,
     /// The match from which the player was transferred to this one. They have a seat here already, or will in a moment.
     pub moved_from: Option<MatchId>,
-    /// What the client has of the match, if it was in it before. A client that keeps its seat is not told of it by
-    /// `match.joined`: the caller tells it.
+    /// Set if the client was in this match before: how far it has read the outputs. A client that keeps its seat gets no
+    /// `match.joined`, so the caller must answer it.
     pub returning: Option<Returning>,
     pub password: Option<String>,
     /// The search that has led to the match.

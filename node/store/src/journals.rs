@@ -147,7 +147,7 @@ impl Store {
         Ok(pieces)
     }
 
-    /// What a zone that is over has received from its senders, if it has written that.
+    /// Reads the encoded final receipts of an ended zone, if it has written them.
     pub async fn read_last_receipts(&self, id: MatchId) -> Result<Option<Bytes>, StoreError> {
         let rows = self.read("read_journal", &READ_RECEIPTS, args![id.to_string()]).await?;
         let receipts = rows.first().map(|row| row.get::<Vec<u8>>("receipts"));

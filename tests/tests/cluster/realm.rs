@@ -371,3 +371,29 @@ async fn a_player_whose_last_commit_is_refused_is_held_and_one_whose_commit_is_a
     }
     metric_becomes(&cluster, 0, "rookery_matches_waiting", 1.0).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_banned_hero_is_saved_and_an_erased_one_holds_up_no_restore_and_no_end() {
+    let mut cluster = world(1, true, REALM).await;
+    let (ana_id, ana, town) = hero(&cluster).await;
+    let ((ben_id, ben, _), (eve_id, _eve, _)) = (hero(&cluster).await, hero(&cluster).await);
+    assert_eq!(act(&ben, &town, "spend").await, 99);
+    command(&cluster, 0, &format!("player ban {} --reason cheating", ben_id.player)).await;
+    command(&cluster, 0, &format!("player erase {}", eve_id.player)).await;
+    let path = format!("/v1/players/{}/storage", ben_id.player);
+    eventually("the banned hero is saved", async || {
+        cluster.ops(0).get(&path).await.1["values"][0]["value"]["gold"] == 99
+    })
+    .await;
+    assert_eq!(act(&ana, &town, "buy").await, 90);
+
+    cluster.node_mut(0).kill();
+    cluster.restart(0).await;
+    let ana = device(&cluster, 0, &ana_id).await;
+    assert_eq!(enter(&ana).await, town);
+    assert_eq!(act(&ana, &town, "spend").await, 89);
+    command(&cluster, 0, "match end w/town").await;
+    ana.push_of("match.ended").await;
+    assert_ne!(enter(&ana).await, town);
+    assert_eq!(told(&ana, "zone").await["gold"], 89);
+}

@@ -75,13 +75,13 @@ impl RoomEffect {
     }
 }
 
-/// One write of a zone.
+/// One write of a zone to the database: a part of its journal, changes to players' places, and its final receipts.
 #[derive(Debug)]
 pub struct LedgerWrite {
     pub world: String,
     pub journal: Option<JournalWrite>,
     pub places: PlaceChanges,
-    /// What a zone that is over has received from each sender.
+    /// The zone's final receipt for each sender of mail, once the zone has ended.
     pub receipts: Option<Vec<Receipt>>,
 }
 
