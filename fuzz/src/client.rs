@@ -138,7 +138,10 @@ fn check(envelope: &Envelope, frame: &Bytes) {
         Request::MatchSend { data, n, .. } => within(data) && *n != Some(0),
         Request::Function(FunctionRequest::Call { data, .. }) => within(data),
         Request::SessionOpen(_) | Request::SessionPing { .. } | Request::SessionClose => true,
-        Request::MatchList { .. } | Request::MatchLeave { .. } => true,
+        Request::MatchList { .. }
+        | Request::MatchLeave { .. }
+        | Request::MatchMine { .. }
+        | Request::MatchDetach { .. } => true,
         Request::Queue(_) | Request::Party(_) | Request::Channel(_) => true,
         Request::Presence(_) | Request::Storage(_) | Request::World(_) => true,
         Request::Counter(_) | Request::Leaderboard(_) | Request::Relation(_) => true,

@@ -70,6 +70,11 @@ impl SaveSchedule {
         self.began_ms = Some(now_ms + pause_ms.saturating_sub(self.every_ms));
     }
 
+    /// The next save is due no sooner than at this time.
+    pub fn postpone_until(&mut self, at_ms: u64) {
+        self.began_ms = self.began_ms.max(Some(at_ms.saturating_sub(self.every_ms)));
+    }
+
     /// The store may have lost any save, also the one in progress. Another is due.
     pub fn doubt(&mut self) {
         (self.saved_event, self.under_way) = (0, self.under_way.and(Some(0)));

@@ -36,7 +36,7 @@ pub use function::{CounterMessage, CounterRequest, FunctionMessage, FunctionRequ
 pub use json_text::JsonText;
 pub use leaderboard::{LeaderboardEntry, LeaderboardPage, LeaderboardQuery, LeaderboardRequest};
 pub use matches::{
-    Departure, JoinRole, LastCommits, LeaveReason, ListedMatch, MatchJoined, PlayerInfo, Role, Settlement,
+    Departure, JoinRole, LastCommits, LeaveReason, ListedMatch, MatchJoined, OwnMatch, PlayerInfo, Role, Settlement,
 };
 pub use message::ServerMessage;
 pub use notification::{Notification, NotificationMessage, NotificationPage, NotificationRequest};

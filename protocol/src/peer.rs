@@ -299,6 +299,9 @@ pub struct MatchHead {
     /// Whether strangers may be shown the match's id.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub public: bool,
+    /// Whether a seat outlives its player's session.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_seats: bool,
 }
 
 /// An output, or the answer to something that the gateway sent.
@@ -421,6 +424,10 @@ pub enum PeerRequest {
     },
     /// End a match that the receiver runs.
     End { target: MatchId },
+    /// Put a match that the receiver runs to sleep. It wakes as if it had slept for `skip_ms` longer.
+    Sleep { target: MatchId, skip_ms: u64 },
+    /// Wake a sleeping match on the receiver.
+    Wake { target: MatchId },
     /// Move a match that the receiver runs to the node `to`.
     Move {
         target: MatchId,
@@ -834,6 +841,9 @@ pub struct MatchView {
     /// Why the match is paused, while it is: `store` or `backup`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits: Option<String>,
+    /// What keeps it awake, if its module sleeps.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub awake: Option<String>,
     /// The version in the module's manifest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,

@@ -6,7 +6,7 @@ import { type Host, LOSSY, TO } from "./host.ts";
 import { labelTexts } from "./label.ts";
 import type { Context, Mail, Random } from "./rookery.d.ts";
 import { type Channel, content, storageOf } from "./storage.ts";
-import { delayOf, FIRST_TIMEOUT, type Timeouts } from "./timeouts.ts";
+import { FIRST_TIMEOUT, type Timeouts } from "./timeouts.ts";
 
 const TELL = { lossy: flag };
 
@@ -56,8 +56,8 @@ export function contextOf(channel: Channel, timeouts: Timeouts, matchId: () => s
     },
     after: (ms, method, ...args) => timeouts.after(ms, method, args),
     every: (ms, method, ...args) => timeouts.every(ms, method, args),
-    setTimer: (id, afterMs) => host.setTimer(timerId(id), delayOf(afterMs)),
-    cancelTimer: (id) => host.cancelTimer(timerId(id)),
+    setTimer: (id, afterMs) => timeouts.setNumbered(timerId(id), afterMs),
+    cancelTimer: (id) => timeouts.cancelNumbered(timerId(id)),
     random: randomOf(host),
     mail: mailOf(channel),
     storage: (collection) => storageOf(channel, undefined, collection),

@@ -18,6 +18,7 @@ const DEFAULTS: Required<Manifest> = {
   listed: true,
   comeBack: false,
   emptyMs: 0,
+  sleepAfterMs: 0,
   watchDelayMs: 0,
   joinsAwait: "requests",
   cpuMs: 0,
@@ -30,6 +31,8 @@ const DEFAULTS: Required<Manifest> = {
 };
 
 const WATCH_DELAY_MS_MAX = 900_000;
+const DAY_MS = 86_400_000;
+const U32_MAX = 2 ** 32 - 1;
 
 /** In the order of match.wit. */
 const CHOICES: Record<string, unknown[]> = {
@@ -48,7 +51,7 @@ export function manifestOf(logic: MatchClass): Required<Manifest> {
   const given = Object.entries(logic.manifest).filter(([, value]) => value !== undefined);
   for (const [key, value] of given) {
     if (!Object.hasOwn(DEFAULTS, key)) throw new TypeError(`a manifest has no \`${key}\`, only ${Object.keys(DEFAULTS).join(", ")}`);
-    if (key === "pace" || (key === "emptyMs" && typeof value === "number" && value >= 2 ** 32)) continue;
+    if (key === "pace" || ((key === "emptyMs" || key === "graceMs") && typeof value === "number" && value > U32_MAX)) continue;
     const kind = typeof DEFAULTS[key as keyof Manifest];
     const fits = CHOICES[key]?.includes(value) ?? (kind === "number" ? value === value >>> 0 : typeof value === kind);
     const wanted = CHOICES[key]?.join(" or ") ?? (kind === "number" ? "a whole number" : `of type ${kind}`);
@@ -59,6 +62,10 @@ export function manifestOf(logic: MatchClass): Required<Manifest> {
   }
   if ((logic.manifest.watchDelayMs ?? 0) > WATCH_DELAY_MS_MAX) {
     throw new TypeError(`\`watchDelayMs\` of the manifest must be 0 to ${WATCH_DELAY_MS_MAX}, not ${logic.manifest.watchDelayMs}`);
+  }
+  const { graceMs = 0, sleepAfterMs = 0 } = logic.manifest;
+  if (graceMs > (sleepAfterMs > 0 ? 366 : 1) * DAY_MS) {
+    throw new TypeError(`\`graceMs\` of the manifest must be up to a day, or up to a year with \`sleepAfterMs\`, not ${graceMs}`);
   }
   checkPace(logic.manifest);
   if (logic.prototype.save && !logic.prototype.load) throw new TypeError("a match with `save` needs `load`");
@@ -100,17 +107,21 @@ export function manifestRow(whole: Required<Manifest>): unknown[] {
     pace,
     comeBack,
     emptyMs,
+    sleepAfterMs,
     watchDelayMs,
     joinsAwait: __,
     ...manifest
   } = whole;
-  const staying = { ...(comeBack && { "come-back": true }), ...(emptyMs > 0 && { "empty-ms": Math.min(emptyMs, 2 ** 32 - 1) }) };
+  const staying = { ...(comeBack && { "come-back": true }), ...(emptyMs > 0 && { "empty-ms": Math.min(emptyMs, U32_MAX) }) };
+  const longGrace = manifest.graceMs >= U32_MAX && { "long-grace-ms": Math.floor(manifest.graceMs) };
+  const sleep = sleepAfterMs > 0 && { "sleep-after-ms": sleepAfterMs, ...longGrace };
+  manifest.graceMs = Math.min(manifest.graceMs, U32_MAX);
   const budgets = { ...(cpuMs > 0 && { "cpu-ms": cpuMs }), ...(stateCpuMs > 0 && { "state-cpu-ms": stateCpuMs }) };
   const { hz = manifest.tickHz, except = [] } = typeof pace === "object" ? { ...pace } : {};
   const paced = pace !== false && { "paced-hz": hz, "paced-except": JSON.stringify(except.map(String)) };
   const failing = failingPlayers !== "slow" && { "failing-players": failingPlayers };
   const delay = watchDelayMs > 0 && { "watch-delay-ms": watchDelayMs };
-  const extra = { ...own, ...staying, ...delay, ...budgets, ...paced, ...failing, ...(accepts !== "any" && { accepts }) };
+  const extra = { ...own, ...staying, ...sleep, ...delay, ...budgets, ...paced, ...failing, ...(accepts !== "any" && { accepts }) };
   const values = Object.entries(manifest).map(([key, value]) => CHOICES[key]?.indexOf(value) ?? value);
   return [...values, Object.keys(extra).length, ...Object.entries(extra).flat().map(String)].map((value) =>
     typeof value === "string" ? value.toWellFormed() : value,

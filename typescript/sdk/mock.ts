@@ -235,6 +235,28 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     }
   }
 
+  /**
+   * Lets the match sleep for this long. It is saved and loaded, and wakes for each timer at its moment. Ticks and repeating timers pause.
+   * Throws if it could not sleep on a node.
+   */
+  sleep(ms = 0): void {
+    if (!this.#runner.manifest.sleepAfterMs) throw new Error("the manifest has no `sleepAfterMs`");
+    const node = this.#node;
+    const untilMs = node.nowMs + ms;
+    do {
+      if (!this.#runner.awaited.isIdle) throw new Error("the match awaits a request, which keeps it awake");
+      const { saved, pausing, hasUnsaved } = this.#saveForSleep();
+      const waking = [...node.timers].filter(([id]) => !pausing.includes(id)).map(([, dueMs]) => dueMs);
+      const sleptMs = Math.max(Math.min(untilMs, ...waking) - node.nowMs, 0);
+      for (const id of pausing) node.timers.set(id, (node.timers.get(id) as number) + sleptMs);
+      [node.nowMs, this.#tickedMs] = [node.nowMs + sleptMs, this.#tickedMs + sleptMs];
+      // As on a node, a match whose state lacks the code of a timer keeps its memory.
+      if (!hasUnsaved) this.#load(this.logic, saved);
+      this.signal({ topic: "match.resumed", reason: "woken", slept_ms: sleptMs });
+      this.advance(0);
+    } while (node.nowMs < untilMs && !this.#isOver);
+  }
+
   /** What was sent to a seat since it was last asked. */
   heard(seat: Seat): TypesOf<M>["data"][] {
     return (this.#node.heard.get(seat)?.splice(0) ?? []) as TypesOf<M>["data"][];
@@ -370,9 +392,29 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     }
   }
 
+  /** Calls `save`, and takes back what that has said by the timers. */
+  #saveForSleep(): { saved: Payload; pausing: number[]; hasUnsaved: boolean } {
+    const { timers } = this.#node;
+    const before = new Map(timers);
+    for (const id of timers.keys()) timers.set(id, Number.NaN);
+    try {
+      const saved = this.#call((runner) => runner.save());
+      const pausing = [...before.keys()].filter((id) => !timers.has(id));
+      return { saved, pausing, hasUnsaved: [...timers.values()].some((dueMs) => !Number.isNaN(dueMs)) };
+    } finally {
+      timers.clear();
+      for (const [id, dueMs] of before) timers.set(id, dueMs);
+    }
+  }
+
   #reload(next: MatchClass<object>, reason: string): void {
+    this.#load(next, this.#saveForSleep().saved);
+    this.signal({ topic: "match.resumed", reason });
+    if (this.#watchers > 0 && !this.#isOver) this.setWatchers(this.#watchers);
+  }
+
+  #load(next: MatchClass<object>, saved: Payload): void {
     const { version } = this.#runner.manifest;
-    const saved = this.#call((runner) => runner.save());
     const [before, replica, timers] = [this.#runner, this.#node.replica, [...this.#node.timers]];
     try {
       this.#runner = this.#runnerOf(next);
@@ -385,8 +427,6 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
       for (const [id, dueMs] of timers) this.#node.timers.set(id, dueMs);
       throw error;
     }
-    this.signal({ topic: "match.resumed", reason });
-    if (this.#watchers > 0 && !this.#isOver) this.setWatchers(this.#watchers);
   }
 
   #runnerOf(logic: MatchClass<object>): Runner {

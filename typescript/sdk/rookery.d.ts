@@ -73,6 +73,11 @@ export interface Manifest {
   /** How long the match stays while nobody is in it, up to the operator's limit, which `Infinity` asks for. Default: a minute. */
   emptyMs?: number;
   /**
+   * A `stored` match or a zone falls asleep when nobody has been connected for this long, and wakes when it is needed. Its timers still
+   * fire, while ticks and repeating timers pause. With it `graceMs` may be up to a year. Default: 0, which is never.
+   */
+  sleepAfterMs?: number;
+  /**
    * What joins wait for while an `async start` runs: all of `"start"`, its `"requests"` until it first awaits something else, such as a
    * timer, or `"nothing"`. Default: `"requests"`.
    */
@@ -270,7 +275,8 @@ export type EndReason = "finished" | "empty" | "operator" | "failed" | "draining
 export type Signal =
   | { topic: "seat.away" | "seat.back"; seat: Seat }
   | { topic: "operator"; data: unknown }
-  | { topic: "match.resumed"; reason: string }
+  /** `slept_ms` comes with the reason `woken`. */
+  | { topic: "match.resumed"; reason: string; slept_ms?: number }
   | { topic: "match.ending"; reason: EndReason }
   | { topic: "content.changed"; collection: string; key: string }
   | { topic: "invitee.added"; player_id: string; team: number; party: string | null; properties: Record<string, unknown> }

@@ -153,7 +153,7 @@ export class Runner {
       const why = `\`start\` has neither finished nor got an answer for ${START_STALL_MS / 1_000} s, while joins waited for it`;
       report(this.host, "budget", "start", `the match ends: ${why} (\`joinsAwait\` in the manifest)`, LEVELS.error);
       this.refuseLate("the match did not start in time");
-    } else if (id >= FIRST_TIMEOUT) this.timeouts.fire(id, this.ctx);
+    } else if (id >= FIRST_TIMEOUT || this.timeouts.methods.has(id)) this.timeouts.fire(id, this.ctx);
     else if (this.game.timer) this.game.timer(this.ctx, id);
     else this.lacks("timer", "timer_dropped", `timer ${id}`);
   }
@@ -214,6 +214,7 @@ export class Runner {
   }
 
   save(): Payload {
+    if (this.manifest.sleepAfterMs > 0) this.timeouts.noteForSleep();
     if (this.game.save) return watchSave(() => this.saveByAuthor())[0];
     const hasCalledWasm = engine.wasm.calls() !== this.wasmCalls;
     this.object ??= new GameObject(this.logic, this, this.constructed as Constructed);

@@ -11,16 +11,22 @@ export const FIRST_TIMEOUT = 2 ** 31;
 /** Three periods of 1000 / 60 ms are 50 ms, whichever way the division was rounded. */
 const ROUNDING_MS = 0.001;
 
-/** A delay as the node takes it. */
+/** The node counts a delay in 32 bits, which is 49 days. A timer that is longer is set again until its time has come. */
+const DELAY_MS_MAX = 2 ** 32 - 1;
+
+/** A delay as a whole number. */
 export function delayOf(ms: unknown): number {
-  return Math.min(Math.max(Math.ceil(Number(ms)) || 0, 0), 2 ** 32 - 1);
+  return Math.max(Math.ceil(Number(ms)) || 0, 0);
 }
 
-/** A timer of `ctx.after`, or with the last two one of `ctx.every`. Saved matches have it in this form. */
-export type MethodTimer = [method: string, args: unknown[], everyMs?: number, sinceMs?: number];
+/**
+ * A timer of `ctx.after`, or with `everyMs` and `sinceMs` one of `ctx.every`. `dueMs` is only there if the node cannot count so far.
+ * Saved matches have it in this form.
+ */
+export type MethodTimer = [method: string, args: unknown[], everyMs?: number, sinceMs?: number, dueMs?: number];
 
 export class Timeouts {
-  readonly #waiting = new Map<number, { run: () => void; everyMs: number | undefined }>();
+  readonly #waiting = new Map<number, { run: () => void; everyMs: number | undefined; dueMs: number | undefined }>();
   /** By id. */
   methods = new Map<number, MethodTimer>();
   /** How many were set. It is saved with the fields, which may hold ids. */
@@ -33,22 +39,51 @@ export class Timeouts {
 
   set(run: () => void, afterMs: number, everyMs?: number): number {
     const id = this.#nextId();
-    this.#waiting.set(id, { run, everyMs });
-    this.host.setTimer(id, afterMs);
+    this.#waiting.set(id, { run, everyMs, dueMs: this.#arm(id, afterMs) });
     return id;
   }
 
   after(ms: number, method: string, args: unknown[]): number {
     this.#check("after", ms, method);
     const id = this.#nextId();
-    this.methods.set(id, [method, args]);
-    this.host.setTimer(id, delayOf(ms));
+    const dueMs = this.#arm(id, delayOf(ms));
+    this.methods.set(id, dueMs === undefined ? [method, args] : [method, args, undefined, undefined, dueMs]);
     return id;
+  }
+
+  /** A timer of `ctx.setTimer`. One that is too long for the node is kept as one of `ctx.after`, under its own id. */
+  setNumbered(id: number, ms: unknown): void {
+    const [afterMs, { game }] = [delayOf(ms), this.owner];
+    if (afterMs > DELAY_MS_MAX && afterMs < Infinity && game.save) {
+      throw new RangeError(`ctx.setTimer takes up to 49 days in a match with a \`save\` of its own, not ${ms} ms. Set it again when it fires`);
+    }
+    const dueMs = this.#arm(id, afterMs);
+    if (dueMs === undefined || game.save || !game.timer) this.methods.delete(id);
+    else this.methods.set(id, ["timer", [id], undefined, undefined, dueMs]);
+  }
+
+  cancelNumbered(id: number): void {
+    this.methods.delete(id);
+    this.host.cancelTimer(id);
+  }
+
+  /**
+   * Tells the node, within `save`, how the timers take a sleep. It pauses those that are cancelled here, and stores an image if one is set.
+   * Neither takes effect.
+   */
+  noteForSleep(): void {
+    let unsaved: number | undefined;
+    for (const [id, timer] of this.methods) if (timer[2] !== undefined) this.host.cancelTimer(id);
+    for (const [id, { everyMs }] of this.#waiting) {
+      if (everyMs === undefined) unsaved = id;
+      else this.host.cancelTimer(id);
+    }
+    if (this.#waiting.size > 0) this.host.setTimer(unsaved ?? DELAY_MS_MAX, 1);
   }
 
   every(ms: number, method: string, args: unknown[]): number {
     this.#check("every", ms, method);
-    if (!(ms >= 1 && ms < 2 ** 32)) throw new RangeError(`ctx.every takes a period from 1 ms to 49 days, not ${ms}`);
+    if (!(ms >= 1 && ms <= DELAY_MS_MAX)) throw new RangeError(`ctx.every takes a period from 1 ms to 49 days, not ${ms}`);
     const id = this.#nextId();
     this.methods.set(id, [method, args, ms, this.host.now()]);
     this.host.setTimer(id, delayOf(ms));
@@ -63,10 +98,12 @@ export class Timeouts {
 
   fire(id: number, ctx: Context): void {
     const [timer, due] = [this.methods.get(id), this.#waiting.get(id)];
-    if (timer) this.#call(id, timer, ctx);
+    const dueMs = timer ? timer[4] : due?.dueMs;
+    if (dueMs !== undefined && dueMs > this.host.now()) this.#arm(id, dueMs - this.host.now());
+    else if (timer) this.#call(id, timer, ctx);
     else if (due) {
       if (due.everyMs === undefined) this.#waiting.delete(id);
-      else this.host.setTimer(id, due.everyMs);
+      else due.dueMs = this.#arm(id, due.everyMs);
       due.run();
     } else {
       const remedy = "ctx.after and ctx.every outlast that";
@@ -83,6 +120,12 @@ export class Timeouts {
         return `${waits}, which this version lacks. Keep it, or clear the timer in \`load\``;
       if (game.save) return `${waits}, and this version has a \`save\` of its own, which would lose it. Clear the timer in \`load\``;
     }
+  }
+
+  /** Sets the node's timer. Returns when it is due if the node cannot count so far. */
+  #arm(id: number, afterMs: number): number | undefined {
+    this.host.setTimer(id, Math.min(afterMs, DELAY_MS_MAX));
+    return afterMs > DELAY_MS_MAX ? this.host.now() + afterMs : undefined;
   }
 
   #call(id: number, [method, args, everyMs, sinceMs = 0]: MethodTimer, ctx: Context): void {

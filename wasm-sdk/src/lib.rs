@@ -74,6 +74,7 @@ mod matches;
 #[cfg(not(target_arch = "wasm32"))]
 pub mod mock;
 pub mod payload;
+mod sleep;
 pub mod state;
 pub mod synced;
 pub mod types;

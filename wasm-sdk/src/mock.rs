@@ -738,6 +738,51 @@ impl<M: Match> Host<M> {
     /// Loads a state that version `saved_by` of the module saved, as a hot upgrade does. A refusal leaves the match
     /// unchanged.
     pub fn load(&mut self, saved_by: &str, state: impl Into<Payload>) -> Result<(), Refusal> {
+        self.resume(saved_by, state, r#"{"reason":"upgrade"}"#.to_owned())
+    }
+
+    /// Lets the match sleep for this long. It wakes for each timer at its moment, and its ticks pause. It is saved and loaded each time,
+    /// unless it saves nothing.
+    ///
+    /// # Panics
+    /// If the manifest has no [`sleep_after_ms`](crate::Manifest::sleep_after_ms).
+    pub fn sleep(&mut self, ms: u64) -> Result<(), Refusal> {
+        let sleeps = self
+            .ctx
+            .host
+            .manifest
+            .extra
+            .iter()
+            .any(|(key, _)| key == "sleep-after-ms");
+        assert!(sleeps, "the manifest has no `sleep_after_ms`");
+        let until_ms = self.ctx.host.now_ms + ms;
+        loop {
+            let (state, host) = (self.save(), &mut self.ctx.host);
+            let slept_ms = host
+                .timers
+                .values()
+                .fold(until_ms, |first, due_ms| first.min(*due_ms))
+                .saturating_sub(host.now_ms);
+            (host.now_ms, self.last_tick_ms) = (host.now_ms + slept_ms, self.last_tick_ms + slept_ms);
+            self.ticks = self.last_tick_ms * u64::from(host.manifest.tick_hz) / 1_000;
+            let (saved_by, data) = (
+                host.manifest.version.clone(),
+                format!(r#"{{"reason":"woken","slept_ms":{slept_ms}}}"#),
+            );
+            self.steps.push(Step::Advance(slept_ms));
+            let topic = "match.resumed".to_owned();
+            match state.is_empty() {
+                true => self.hear(Signal { topic, data }),
+                false => self.resume(&saved_by, state, data)?,
+            }
+            self.advance(0);
+            if self.ctx.host.now_ms >= until_ms || self.ctx.host.is_over {
+                return Ok(());
+            }
+        }
+    }
+
+    fn resume(&mut self, saved_by: &str, state: impl Into<Payload>, data: String) -> Result<(), Refusal> {
         let saved = Saved {
             by: saved_by.to_owned(),
             state: state.into().into_bytes(),
@@ -751,7 +796,7 @@ impl<M: Match> Host<M> {
         self.end_call();
         self.hear(Signal {
             topic: "match.resumed".to_owned(),
-            data: r#"{"reason":"upgrade"}"#.to_owned(),
+            data,
         });
         Ok(())
     }

@@ -5,6 +5,7 @@ mod orders;
 mod parked;
 mod recorded;
 mod silent;
+mod sleeping;
 mod state;
 mod trouble;
 mod views;
@@ -58,6 +59,7 @@ use crate::ops::view::{
     WorldsView,
 };
 use crate::ops::view::{CreateMatchRequest, CreatedMatch, DifferingView, RollbackRequest, RolledBack, SignalRequest};
+use crate::ops::view::{SleepRequest, UpgradeSleepingRequest, UpgradingSleeping};
 use crate::players::Players;
 use crate::timeline::Timelines;
 use crate::tokens::Tokens;
@@ -197,12 +199,16 @@ impl Operator {
         if !row.status.is_live() {
             return Err(Refusal::new(ErrorCode::MatchClosed, "the match is over").with("status", row.status.as_str()));
         }
-        match self
-            .parts
-            .peers
-            .ask(&row.configuration.owner.name, &order, ASK_TIMEOUT)
-            .await?
-        {
+        let answer = match self.parts.matches.ask_awake(row.clone(), &order, ASK_TIMEOUT).await {
+            Err(refusal) if row.is_sleeping() && refusal.code != ErrorCode::Unavailable => {
+                return match order {
+                    PeerRequest::End { .. } => self.order_parked(&row, &order).await,
+                    _ => Err(self.with_trouble(row.id, refusal).await),
+                };
+            }
+            answer => answer?,
+        };
+        match answer {
             PeerAnswer::Done => Ok(()),
             PeerAnswer::Refused(refusal) => Err(refusal),
             _ => Err(Refusal::new(
@@ -263,7 +269,7 @@ impl Operations for Operator {
         );
         let asked = self.parts.peers.ask_all_within(&PeerRequest::Summary, VIEW_TIMEOUT);
         let report = tokio::time::timeout(VIEW_TIMEOUT, self.parts.context.cluster().report());
-        let (answers, report, silent) = tokio::join!(asked, report, self.silent_nodes());
+        let (answers, report, silent, resting) = tokio::join!(asked, report, self.silent_nodes(), self.resting());
         for (name, answer) in answers {
             note(name, answer);
         }
@@ -343,6 +349,7 @@ impl Operations for Operator {
             sessions: summaries.values().map(|summary| summary.sessions).sum(),
             players: summaries.values().map(|summary| summary.players_counted).sum(),
             nodes,
+            resting,
             local,
             silent,
             release: self.deployer.as_ref().and_then(|deployer| deployer.releases().active()),
@@ -388,35 +395,41 @@ impl Operations for Operator {
             }
         };
         let limit = page.limit.unwrap_or(100);
-        let request = PeerRequest::Views {
-            after,
-            limit,
-            module: page.module.clone(),
-        };
-        let mut answers = vec![self.parts.peers.ask_here(request.clone()).await];
-        answers.extend(
-            self.parts
-                .peers
-                .ask_all(&request)
-                .await
-                .into_iter()
-                .map(|(_, answer)| answer),
-        );
-        let mut matches: Vec<MatchView> = Vec::new();
-        for answer in answers {
-            if let PeerAnswer::Views(views) = answer {
-                matches.extend(views.into_iter().map(view_of_peer));
+        let mut matches = Vec::new();
+        if page
+            .sleeping
+            .is_none_or(|which| which == crate::ops::view::Sleeping::None)
+        {
+            let request = PeerRequest::Views {
+                after,
+                limit,
+                module: page.module.clone(),
+            };
+            let mut answers = vec![self.parts.peers.ask_here(request.clone()).await];
+            answers.extend(
+                self.parts
+                    .peers
+                    .ask_all(&request)
+                    .await
+                    .into_iter()
+                    .map(|(_, answer)| answer),
+            );
+            for answer in answers {
+                if let PeerAnswer::Views(views) = answer {
+                    matches.extend(views.into_iter().map(view_of_peer));
+                }
             }
+            matches.extend(self.stranded_matches(after, limit).await);
+            matches.extend(self.parked_matches(after, limit).await);
         }
-        matches.extend(self.stranded_matches(after, limit).await);
-        matches.extend(self.parked_matches(after, limit).await);
+        matches.extend(self.sleeping_matches(after, limit, page.sleeping).await?);
         matches.sort_by_key(|view| view.id);
         matches.dedup_by_key(|view| view.id);
         matches.truncate(limit as usize);
         let cursor = (matches.len() == limit as usize)
             .then(|| matches.last().map(|last| last.id.to_string()))
             .flatten();
-        // Stranded and parked matches come unfiltered.
+        // Those from the store come unfiltered.
         matches.retain(|view| page.module.as_ref().is_none_or(|module| *module == view.module));
         self.name_versions(&mut matches).await;
         self.name_recordings(&mut matches).await;
@@ -425,6 +438,12 @@ impl Operations for Operator {
 
     async fn match_view(&self, target: &str) -> Result<MatchView, Refusal> {
         let mut row = self.row(target).await?;
+        if row.is_sleeping() {
+            if let Some(view) = self.sleeper_view(&row).await? {
+                return Ok(view);
+            }
+            row = self.row(target).await?;
+        }
         if row.is_parked() {
             return Ok(self.with_version(view_of_row(row)).await);
         }
@@ -452,7 +471,13 @@ impl Operations for Operator {
             }
             // The match may have ended meanwhile.
             let row = self.row(target).await?;
-            let waits = row.status.is_live() && !self.parts.member.is_member(&row.configuration.owner);
+            if row.is_sleeping()
+                && let Some(view) = self.sleeper_view(&row).await?
+            {
+                return Ok(view);
+            }
+            let waits =
+                row.status.is_live() && !row.is_sleeping() && !self.parts.member.is_member(&row.configuration.owner);
             return Ok(MatchView {
                 waits: waits.then(|| "owner".into()),
                 ..self.with_version(view_of_row(row)).await
@@ -462,7 +487,7 @@ impl Operations for Operator {
     }
 
     async fn recording(&self, target: &str) -> Result<Bytes, Refusal> {
-        let row = self.row(target).await?;
+        let row = self.woken_row(target).await?;
         recordings::fetch(&self.parts.matches, &row).await
     }
 
@@ -571,7 +596,7 @@ impl Operations for Operator {
     }
 
     async fn upgrade_match(&self, target: &str, request: UpgradeRequest) -> Result<Upgraded, Refusal> {
-        let row = self.row(target).await?;
+        let row = self.woken_row(target).await?;
         let modules = self.parts.matches.modules();
         let published = match &request.to {
             None => modules.resolve_newest(&row.module).await?,
@@ -593,6 +618,19 @@ impl Operations for Operator {
             from: row.digest,
             warnings: last.map(|last| last.warnings).unwrap_or_default(),
         })
+    }
+
+    async fn sleep_match(&self, target: &str, request: SleepRequest) -> Result<(), Refusal> {
+        self.put_to_sleep(target, request).await
+    }
+
+    async fn wake_match(&self, target: &str) -> Result<(), Refusal> {
+        self.live_row(target).await?;
+        self.woken_row(target).await.map(drop)
+    }
+
+    async fn upgrade_sleeping(&self, request: UpgradeSleepingRequest) -> Result<UpgradingSleeping, Refusal> {
+        self.order_upgrade(request).await
     }
 
     async fn create_match(&self, request: CreateMatchRequest) -> Result<CreatedMatch, Refusal> {

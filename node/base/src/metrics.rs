@@ -27,7 +27,7 @@ use rookery_protocol::trouble::TroubleKind;
 use families::{CALL_SECONDS, Families, GATHER_SECONDS, LATE_SECONDS, TRIP_SECONDS, WAIT_SECONDS};
 pub use labels::{
     CallOutcome, CommitOutcome, DiscoverySource, MeshLimit, ModuleFault, ModuleWork, MoveReason, ParkingOutcome,
-    PauseReason, Publishing, RateClass, ReleaseOutcome, ResumedFrom, SaveOutcome, UpgradeOutcome,
+    PauseReason, Publishing, RateClass, ReleaseOutcome, ResumedFrom, SaveOutcome, SleepOutcome, UpgradeOutcome,
 };
 use labels::{DIRECTIONS, DirectoryKind, GroupPlace, LOOKUP_ANSWERS, MEMBER_STATES, PROBES, ROLES, ZONE_STATES};
 pub use labels::{EndpointOutcome, HookOutcome, JobOutcome, OpsRefusal, ProviderOutcome, ReadOutcome};
@@ -464,6 +464,14 @@ metrics! {
     pub matches_taken_over: IntCounter = counter("rookery_matches_taken_over_total", "Matches that this node took over from a dead one.");
     pub matches_lost: IntCounter = counter("rookery_matches_lost_total", "Matches that ended because nothing of them survived their node.");
     pub matches_parked: IntGauge = gauge("rookery_matches_parked", "Parked matches of the whole cluster that no node has resumed yet.");
+    pub matches_sleeping: IntGauge = gauge("rookery_matches_sleeping", "Sleeping matches and zones of the whole cluster, up to a minute ago.");
+    pub matches_unwakeable: IntGauge = gauge("rookery_matches_unwakeable", "Those of them that did not wake at the last try.");
+    match_sleeps: IntCounterVec = counters_from(
+        "rookery_match_sleeps_total",
+        "Matches that this node put to sleep with their state or as an image, woke, or could not wake.",
+        "outcome",
+        SleepOutcome::LABELS,
+    );
     match_parkings: IntCounterVec = counters_from(
         "rookery_match_parkings_total",
         "Matches that this node parked, could not park, resumed, or ended after `matches.parked_for`. `not_parked` includes its last stop.",
@@ -1018,6 +1026,10 @@ impl Metrics {
         self.match_parkings
             .with_label_values(&[outcome.label()])
             .inc_by(matches);
+    }
+
+    pub fn count_sleep(&self, outcome: SleepOutcome) {
+        self.match_sleeps.with_label_values(&[outcome.label()]).inc();
     }
 
     pub fn match_paused(&self, reason: PauseReason, pause: Duration) {

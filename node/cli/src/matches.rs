@@ -1,6 +1,7 @@
 //! `rookery match …`: works with any match through any node.
 
 pub(super) mod orders;
+mod sleeping;
 mod state;
 mod upgrade;
 
@@ -46,6 +47,8 @@ enum MatchCommand {
     Upgrade(Upgrade),
     Create(Create),
     Signal(Signal),
+    Sleep(sleeping::Sleep),
+    Wake(sleeping::Wake),
     Kick(Kick),
     Export(Export),
     Replay(Replay),
@@ -63,6 +66,8 @@ impl Match {
             MatchCommand::Upgrade(command) => command.run(),
             MatchCommand::Create(command) => command.run(),
             MatchCommand::Signal(command) => command.run(),
+            MatchCommand::Sleep(command) => command.run(),
+            MatchCommand::Wake(command) => command.run(),
             MatchCommand::Kick(command) => command.run(),
             MatchCommand::Export(command) => command.run(),
             MatchCommand::Replay(command) => command.run(),
@@ -77,6 +82,9 @@ struct List {
     /// Only matches of this module.
     #[arg(long)]
     module: Option<String>,
+    /// Leave sleeping matches out, list only them, or only those that did not wake at the last try.
+    #[arg(long, value_name = "WHICH", value_parser = ["none", "only", "unwakeable"])]
+    sleeping: Option<String>,
     /// The most that are listed.
     #[arg(long, default_value_t = 1_000)]
     limit: usize,
@@ -86,7 +94,12 @@ struct List {
 
 impl List {
     fn run(self) -> anyhow::Result<ExitCode> {
-        let page = fetch(&self.ops.client()?, MATCHES, self.module.as_deref(), self.limit)?;
+        let page = fetch(
+            &self.ops.client()?,
+            MATCHES,
+            (self.module.as_deref(), self.sleeping.as_deref()),
+            self.limit,
+        )?;
         if self.ops.json {
             say(pretty(&page));
             return Ok(ExitCode::SUCCESS);
@@ -98,7 +111,7 @@ impl List {
                 or_dash(game_match.name.as_deref()),
                 status(game_match),
                 game_match.players.to_string(),
-                game_match.owner.clone(),
+                or_dash(Some(&game_match.owner).filter(|owner| !owner.is_empty())),
                 or_dash(game_match.backup.as_deref()),
                 or_dash(game_match.version.as_deref()),
                 short(&game_match.digest),
@@ -121,10 +134,16 @@ impl List {
 }
 
 /// Fetches pages until there are enough matches.
-fn fetch(client: &OpsClient, route: &str, module: Option<&str>, most: usize) -> Result<MatchPage, OpsError> {
+fn fetch(
+    client: &OpsClient,
+    route: &str,
+    (module, sleeping): (Option<&str>, Option<&str>),
+    most: usize,
+) -> Result<MatchPage, OpsError> {
     let module = module
         .map(|module| format!("&module={}", segment(module)))
         .unwrap_or_default();
+    let sleeping = sleeping.map(|which| format!("&sleeping={which}")).unwrap_or_default();
     let mut all = MatchPage::default();
     loop {
         let limit = (most - all.matches.len()).clamp(1, 1_000);
@@ -132,11 +151,10 @@ fn fetch(client: &OpsClient, route: &str, module: Option<&str>, most: usize) -> 
             .cursor
             .map(|cursor| format!("&cursor={}", segment(&cursor)))
             .unwrap_or_default();
-        let page: MatchPage = client.get(&format!("{route}?limit={limit}{module}{cursor}"))?;
-        let is_empty = page.matches.is_empty();
+        let page: MatchPage = client.get(&format!("{route}?limit={limit}{module}{sleeping}{cursor}"))?;
         all.matches.extend(page.matches);
         all.cursor = page.cursor;
-        if all.cursor.is_none() || is_empty || all.matches.len() >= most {
+        if all.cursor.is_none() || all.matches.len() >= most {
             all.matches.truncate(most);
             return Ok(all);
         }
@@ -216,7 +234,7 @@ impl Show {
             ("digest", shown.digest.to_string()),
             ("name", or_dash(shown.name)),
             ("status", status),
-            ("owner", shown.owner),
+            ("owner", or_dash(Some(shown.owner).filter(|owner| !owner.is_empty()))),
             ("backup", or_dash(shown.backup)),
             ("epoch", shown.epoch.to_string()),
             ("players", shown.players.to_string()),
@@ -224,6 +242,8 @@ impl Show {
             ("state_hash", or_dash(shown.state_hash)),
         ];
         entries.extend(label.map(|label| ("label", label)));
+        entries.extend(shown.awake.map(|why| ("awake", why)));
+        entries.extend(shown.sleep.into_iter().flat_map(sleeping::entries));
         entries.extend(shown.recorded.map(|recorded| {
             let stopped = recorded.stopped.map(|key| format!(", stopped at {key}"));
             (

@@ -67,6 +67,13 @@ fn print(cluster: &ClusterView, queues: &Result<Vec<QueueView>, Refusal>, verbos
         format!("cluster {}, leader {leader}{release}", cluster.cluster),
         nodes_table(&cluster.nodes, verbose),
     ];
+    let resting = cluster.resting.as_ref();
+    parts.extend(resting.map(|it| {
+        format!(
+            "beside these, {} matches sleep and {} are parked",
+            it.sleeping, it.parked
+        )
+    }));
     parts.extend(cluster.certificates.iter().map(ToString::to_string));
     let mut problems: Vec<String> = cluster.nodes.iter().filter_map(problem).collect();
     problems.extend(cluster.nodes.iter().filter_map(clock_line));
@@ -76,6 +83,12 @@ fn print(cluster: &ClusterView, queues: &Result<Vec<QueueView>, Refusal>, verbos
     problems.extend(cluster.nodes.iter().flat_map(save_lines));
     problems.extend(cluster.nodes.iter().flat_map(room_lines));
     problems.extend(cluster.nodes.iter().filter_map(outdated_line));
+    problems.extend(resting.filter(|it| it.unwakeable > 0).map(|it| {
+        format!(
+            "{} sleeping matches cannot be woken; see `rookery match list --sleeping unwakeable`",
+            it.unwakeable
+        )
+    }));
     problems.extend(silent_lines(&cluster.silent));
     problems.extend(cluster.lost_writes.iter().map(loss_line));
     problems.extend(cluster.differing.iter().map(differing_line));

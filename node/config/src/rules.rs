@@ -491,6 +491,7 @@ fn check_limits(config: &Config, faults: &mut Faults) {
         ("limits.matches_per_session", limits.matches_per_session),
         ("limits.channels_per_session", limits.channels_per_session),
         ("limits.created_per_player", limits.created_per_player),
+        ("limits.sleeping_per_player", limits.sleeping_per_player),
         ("chat.keep_lines", config.chat.keep_lines),
         ("social.notifications", config.social.notifications),
         ("limits.storage_values", limits.storage_values),

@@ -335,8 +335,11 @@ section! {
         matches_per_session: u32 = 64,
         /// Chat channels that a session may be in at once.
         channels_per_session: u32 = 32,
-        /// Matches that a player may have created and that are still alive.
+        /// Matches that a player may have created and that are still alive and awake.
         created_per_player: u32 = 200,
+        /// Sleeping matches that a player may have created or have a seat in. With so many, they can neither create nor queue for
+        /// another match that sleeps.
+        sleeping_per_player: u32 = 500,
         /// Matches that this node runs before new ones go to other nodes; 0 for as many as the kernel has mappings for
         /// (`vm.max_map_count`, some 14,000 by default). Set it where the processor or the memory is full before that.
         matches: u32 = 0,

@@ -40,8 +40,8 @@ use tokio_util::task::TaskTracker;
 
 pub use self::callbacks::{Callbacks, EffectOf, ImageToSave, Taped};
 use self::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, busy};
-pub use self::command::{Frozen, Seats, SuspendedMatch, SuspendedRoom, Switch, TapeOrder};
-pub use self::new_match::{NewMatch, Origin, Restored};
+pub use self::command::{Frozen, FrozenSleeper, Seats, SuspendedMatch, SuspendedRoom, Switch, TapeOrder};
+pub use self::new_match::{NewMatch, Origin, Restored, WokenRoom};
 pub use self::shard::Listing;
 use rookery_cluster::directory::Tenure;
 use rookery_runtime::matches::effect::EffectId;

@@ -351,7 +351,7 @@ impl Primary {
             RoomEffect::SaveImage(_) | RoomEffect::SaveBeside(_) => false,
             RoomEffect::Find { .. } | RoomEffect::Log { .. } | RoomEffect::Failure(_) | RoomEffect::Keep(_) => false,
             RoomEffect::LogFor(_) | RoomEffect::Trouble(_) | RoomEffect::RollBack => false,
-            RoomEffect::Summon { .. } | RoomEffect::GiveUp => false,
+            RoomEffect::Summon { .. } | RoomEffect::GiveUp | RoomEffect::Drowsy => false,
         }));
     }
 

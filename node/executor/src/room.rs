@@ -15,6 +15,7 @@
 //! | `zone` | what only a zone has: places, and the writes that its outputs wait for |
 //! | `schedule` | what is due when: timers, ticks, deadlines, saves |
 //! | `resume` | continuing elsewhere, later or under another version |
+//! | `sleep` | what keeps a match awake, and what it stores when it falls asleep |
 
 #![deny(clippy::disallowed_methods)]
 
@@ -39,6 +40,7 @@ mod resume;
 mod retries;
 mod saving;
 mod schedule;
+mod sleep;
 mod streams;
 mod tick_pace;
 mod transfers;
@@ -87,6 +89,8 @@ use self::reservations::Reservations;
 use self::retries::Retries;
 pub use self::saving::SaveHealth;
 use self::saving::Saving;
+use self::sleep::Drowsiness;
+pub use self::sleep::{Awake, Bedtime, Sleeper, SleeperContent};
 use self::streams::Streams;
 use self::tick_pace::TickPace;
 use self::transfers::Transfers;
@@ -146,6 +150,7 @@ pub struct Room {
     admissions: Admissions,
     reservations: Reservations,
     grace: Grace,
+    drowsiness: Drowsiness,
     inputs: Inputs,
     tick_pace: TickPace,
     mail: Mailbox,
@@ -178,6 +183,7 @@ impl Room {
             admissions: Admissions::default(),
             reservations: Reservations::default(),
             grace: Grace::new(&game, &config),
+            drowsiness: Drowsiness::new(&game, &config),
             inputs: Inputs::default(),
             tick_pace: TickPace::default(),
             mail: Mailbox::default(),
@@ -248,7 +254,13 @@ impl Room {
         has_players.then(|| EndedMatch {
             head: MatchHead::clone(&self.head),
             part: self.game.encode_part(IncludeRing::Yes),
-            grace_ms: self.game.part().start().grace_ms.into(),
+            grace_ms: self
+                .game
+                .part()
+                .start()
+                .grace_ms
+                .min(rookery_runtime::wasm::manifest::GRACE_MS_MAX)
+                .into(),
             has_away_seat: self.game.part().first_away_since_ms().is_some(),
             failed: self.inputs.failed().all(),
         })
@@ -309,6 +321,9 @@ impl Room {
     pub fn start(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Result<(), Refusal> {
         if let Some(line) = self.grace.shortfall(&self.game) {
             self.log.warn(now_ms, line, out);
+        }
+        if let Some(why @ Awake::NotStored) = self.why_awake(now_ms) {
+            self.log.warn(now_ms, format!("the match never sleeps: {why}"), out);
         }
         self.apply(now_ms, Event::Start, out);
         if let Some(reason) = self.applied.refused.take() {
@@ -466,6 +481,7 @@ impl Room {
         if !self.life.is_open() {
             return Err(Refusal::new(ErrorCode::Unavailable, "the match is starting; try again"));
         }
+        self.drowsiness.requested(now_ms);
         let topic = Topic::Operator { data };
         self.apply(now_ms, Event::Signal { topic }, out);
         let failure = self.applied.failure.as_ref().map(ToString::to_string);
@@ -592,6 +608,7 @@ impl Room {
             trouble: Vec::new(),
             usage: Some(usage),
             waits: None,
+            awake: None,
             version: Some(self.config.version.to_string()),
             upgrade: self.upgrade_watch.last().cloned(),
             label: part.label().to_vec(),
@@ -608,6 +625,7 @@ fn head_of(game: &Match, config: &RoomConfig) -> Arc<MatchHead> {
         tick_hz: start.tick_hz,
         synced: game.module().schema().is_some(),
         public: !config.private,
+        keeps_seats: game.module().manifest().has_lasting_seats(),
     })
 }
 

@@ -225,6 +225,8 @@ impl<H: SessionHost> Intake<H> {
             | Request::MatchJoin { .. }
             | Request::MatchAbort { .. }
             | Request::MatchLeave { .. }
+            | Request::MatchMine { .. }
+            | Request::MatchDetach { .. }
             | Request::MatchSend { .. }
             | Request::Queue(_)
             | Request::Party(_)
@@ -333,6 +335,7 @@ fn class_of(request: &Request) -> Class {
         Request::SessionOpen(_) | Request::SessionPing { .. } | Request::SessionClose => Class::Control,
         Request::MatchCreate { .. } | Request::MatchQuick { .. } | Request::MatchList { .. } => Class::Control,
         Request::MatchJoin { .. } | Request::MatchAbort { .. } | Request::MatchLeave { .. } => Class::Control,
+        Request::MatchMine { .. } | Request::MatchDetach { .. } => Class::Control,
         Request::Channel(ChannelRequest::Send { .. }) => Class::Chat,
         Request::Queue(_) | Request::Party(_) | Request::Channel(_) => Class::Control,
         Request::Presence(_) | Request::Storage(_) | Request::World(_) => Class::Control,

@@ -120,6 +120,9 @@ impl Matches {
             .into_bytes(published.manifest.codec)
             .map_err(|error| Refusal::new(ErrorCode::BadMessage, format!("params: {error}")))?;
         self.check_room()?;
+        if let Some(creator) = creator {
+            self.check_sleepers(creator, &published.manifest).await?;
+        }
         let mut row = self.new_row(&published, params, creator);
         if let Some(hash) = &request.password {
             row.limits = start_record::locked_limits_text(self.context.config(), hash);

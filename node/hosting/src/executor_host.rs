@@ -49,6 +49,9 @@ const ENDS_AT_ONCE: usize = 256;
 /// Recordings of failed matches that wait to be written. If many matches fail at once, the first recordings are enough.
 const KEPT_MAX: usize = 16;
 
+/// Matches that wait to fall asleep. One that finds no room here says so again.
+const DROWSY_MAX: usize = 4_096;
+
 /// The end of a match, to be written into its row.
 #[derive(Debug)]
 struct End {
@@ -84,6 +87,7 @@ pub struct ExecutorHost {
     ends: mpsc::Sender<End>,
     kept: mpsc::Sender<(MatchId, MatchCapture)>,
     rollbacks: mpsc::UnboundedSender<MatchId>,
+    drowsy: mpsc::Sender<MatchId>,
 }
 
 /// The requests of matches to the services, in order.
@@ -93,6 +97,8 @@ pub struct Requests {
     pub effects: mpsc::UnboundedReceiver<EffectOf>,
     /// Matches that wait to be rolled back. Each comes once for an upgrade.
     pub rollbacks: mpsc::UnboundedReceiver<MatchId>,
+    /// Matches that may fall asleep.
+    pub drowsy: mpsc::Receiver<MatchId>,
 }
 
 impl ExecutorHost {
@@ -102,6 +108,7 @@ impl ExecutorHost {
         let (ends, ending) = mpsc::channel(ENDS_MAX);
         let (kept, keeping) = mpsc::channel(KEPT_MAX);
         let (rollbacks, failing) = mpsc::unbounded_channel();
+        let (drowsy, to_sleep) = mpsc::channel(DROWSY_MAX);
         let context = &parts.context;
         let (records, executor) = (Arc::clone(&parts.records), parts.executor.clone());
         let (logs, recorder) = (Arc::clone(&parts.logs), Arc::clone(&parts.recorder));
@@ -123,10 +130,12 @@ impl ExecutorHost {
             ends,
             kept,
             rollbacks,
+            drowsy,
         };
         let requests = Requests {
             effects: performed,
             rollbacks: failing,
+            drowsy: to_sleep,
         };
         (Arc::new(host), requests)
     }
@@ -297,6 +306,10 @@ impl Callbacks for ExecutorHost {
     fn roll_back(&self, match_id: MatchId) {
         // Nobody receives while the node stops.
         let _ = self.rollbacks.send(match_id);
+    }
+
+    fn drowsy(&self, match_id: MatchId) {
+        let _ = self.drowsy.try_send(match_id);
     }
 
     fn not_created(&self, match_id: MatchId, module: &str, failure: &Failure) {

@@ -43,13 +43,30 @@ pub enum Located {
 
 #[boxed]
 impl Matches {
+    /// Finds a match as [`Matches::look_up`] does, and wakes it if it sleeps. The row of a sleeper comes back only if that has failed.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn locate(
+        self: &std::sync::Arc<Self>,
+        match_id: MatchId,
+        stale: Option<u64>,
+    ) -> Result<Located, StoreError> {
+        Ok(match self.look_up(match_id, stale).await? {
+            Located::Stored(row) if row.is_sleeping() => {
+                Located::Stored(self.wake((*row).clone()).await.map_or(row, Box::new))
+            }
+            located => located,
+        })
+    }
+
     /// Finds out where a match is. If its owner did not have it any more, the caller passes the owner's epoch as
     /// `stale`. Then only later owners count, and the store is asked at the same time as the directory: the directory
     /// learns of a new owner first, and only the store knows if the match is over.
     ///
     /// # Errors
     /// The store's error, if neither this node nor the directory knows the owner.
-    pub async fn locate(&self, match_id: MatchId, stale: Option<u64>) -> Result<Located, StoreError> {
+    pub async fn look_up(&self, match_id: MatchId, stale: Option<u64>) -> Result<Located, StoreError> {
         if let Some(owner) = self.owner_here(match_id, stale) {
             return Ok(Located::Known(owner));
         }

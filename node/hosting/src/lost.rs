@@ -150,10 +150,10 @@ impl Matches {
         if self.context.store().mends(match_id, row.as_ref()) {
             return Ok(());
         }
-        // This node is parking it, which is no conflict.
+        // This node is parking it or putting it to sleep, which is no conflict.
         if row
             .as_ref()
-            .is_some_and(|row| row.is_parked() && row.configuration.epoch == epoch + 1)
+            .is_some_and(|row| (row.is_parked() || row.is_sleeping()) && row.configuration.epoch == epoch + 1)
         {
             self.executor.drop_match(match_id, epoch);
             return Ok(());

@@ -37,6 +37,19 @@ const SUMMON_AGAIN_AFTER: Duration = Duration::from_millis(500);
 /// After so many tries with a store that answers, the traveller returns.
 const SUMMON_TRIES: u32 = 10;
 
+/// Whether a message wakes a target that sleeps.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Need {
+    Wakes,
+    Lossy,
+}
+
+impl Need {
+    fn of(number: u64) -> Self {
+        if number == 0 { Self::Lossy } else { Self::Wakes }
+    }
+}
+
 /// Routes mail between matches, and players who are transferred.
 pub struct MailRouter {
     matches: Arc<Matches>,
@@ -44,6 +57,8 @@ pub struct MailRouter {
     routes: Mutex<HashMap<MatchId, Owner>>,
     /// Look-ups in progress, and which matches wait for them.
     searches: Mutex<Searches>,
+    /// The same for mail that may be lost, which wakes nobody. Its pauses must not hold up other mail.
+    lossy_searches: Mutex<Searches>,
     /// Matches call from executor threads, which do not belong to the async runtime.
     runtime: tokio::runtime::Handle,
 }
@@ -54,6 +69,7 @@ impl MailRouter {
             matches: Arc::clone(matches),
             routes: Mutex::default(),
             searches: Mutex::new(Searches::new(SEARCHES_MAX)),
+            lossy_searches: Mutex::new(Searches::new(SEARCHES_MAX)),
             runtime: tokio::runtime::Handle::current(),
         })
     }
@@ -62,8 +78,11 @@ impl MailRouter {
         self.routes.lock()
     }
 
-    fn searches(&self) -> MutexGuard<'_, Searches> {
-        self.searches.lock()
+    fn searches(&self, need: Need) -> MutexGuard<'_, Searches> {
+        match need {
+            Need::Wakes => self.searches.lock(),
+            Need::Lossy => self.lossy_searches.lock(),
+        }
     }
 
     fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
@@ -131,7 +150,7 @@ impl MailRouter {
 
     /// Sends a message if the owner of its target is known, and looks the owner up if not. Returns whether it was sent.
     pub fn send_mail(self: &Arc<Self>, message: MailMessage) -> bool {
-        let (from, to) = (message.from, message.to);
+        let (from, to, need) = (message.from, message.to, Need::of(message.number));
         if !self.is_served() {
             self.matches.executor.target_gone(from, to, Absence::NoPost);
             return false;
@@ -141,7 +160,7 @@ impl MailRouter {
             None => self.routes().get(&to).map(|owner| owner.node.clone()),
         };
         let Some(node) = node else {
-            self.search(from, to, None);
+            self.search(from, to, need, None);
             return false;
         };
         match self.send(&node, MailWord::Letter(Box::new(message))) {
@@ -151,7 +170,7 @@ impl MailRouter {
             }
             Err(SendError::UnknownNode { .. }) => {
                 let stale = self.routes().remove(&to);
-                self.search(from, to, stale);
+                self.search(from, to, need, stale);
                 false
             }
             Err(_) => false,
@@ -202,10 +221,11 @@ impl MailRouter {
                 // Messages go to a name, so the answer may come from a later life than the route names.
                 // Mail for a match of this node has no route.
                 let is_local = from == self.matches.context.local();
-                if is_local || routes.get(&match_id).is_some_and(|owner| owner.node.name == from.name) {
+                // Lossy mail may have dropped the route a moment ago, and its look-up wakes nobody.
+                if is_local || routes.get(&match_id).is_none_or(|owner| owner.node.name == from.name) {
                     let stale = routes.remove(&match_id);
                     drop(routes);
-                    self.search(sender, match_id, stale);
+                    self.search(sender, match_id, Need::of(number), stale);
                 }
             }
         }
@@ -224,7 +244,8 @@ impl MailRouter {
 
     /// The owner of a match has announced itself. If mail was looking for the match, the next message goes there.
     pub fn is_here(&self, match_id: MatchId, owner: Owner) {
-        if self.searches().is_here(match_id) {
+        let is_sought = self.searches(Need::Wakes).is_here(match_id);
+        if self.searches(Need::Lossy).is_here(match_id) || is_sought {
             self.route(match_id, owner);
         }
     }
@@ -239,14 +260,14 @@ impl MailRouter {
 
     /// Looks up a match that another one writes to. Many senders share one look-up, and the pause before the next one
     /// grows while the match is not where it was found. `stale` is the owner that turned out not to have the match.
-    fn search(self: &Arc<Self>, sender: MatchId, to: MatchId, stale: Option<Owner>) {
+    fn search(self: &Arc<Self>, sender: MatchId, to: MatchId, need: Need, stale: Option<Owner>) {
         let now_ms = self.matches.context.now_ms();
-        let due_in_ms = self.searches().seek(now_ms, sender, to, rand::random());
+        let due_in_ms = self.searches(need).seek(now_ms, sender, to, rand::random());
         if let Some(wait_ms) = due_in_ms {
             let router = Arc::clone(self);
             self.spawn(async move {
                 tokio::time::sleep(Duration::from_millis(wait_ms)).await;
-                router.look_up(to, stale.map(|owner| owner.epoch)).await;
+                router.look_up(to, need, stale.map(|owner| owner.epoch)).await;
             });
         }
     }
@@ -281,15 +302,32 @@ impl MailRouter {
         }
     }
 
-    async fn look_up(&self, to: MatchId, stale: Option<u64>) {
-        let found = self.matches.locate(to, stale).await;
-        let senders = self.searches().ended(self.matches.context.now_ms(), to);
+    async fn look_up(&self, to: MatchId, need: Need, stale: Option<u64>) {
+        let (mut found, mut cannot_wake) = (self.matches.look_up(to, stale).await, false);
+        if let (Ok(Located::Stored(row)), Need::Wakes) = (&mut found, need) {
+            match self.matches.wake((**row).clone()).await {
+                Ok(awake) => **row = awake,
+                Err(refusal) => cannot_wake = refusal.code == ErrorCode::ModuleInvalid,
+            }
+        }
+        let senders = self.searches(need).ended(self.matches.context.now_ms(), to);
+        if cannot_wake {
+            self.matches
+                .context
+                .metrics()
+                .mail_undeliverable
+                .inc_by(senders.len() as u64);
+            let refuse = |sender| self.matches.executor.target_gone(sender, to, Absence::NotWoken);
+            return senders.into_iter().for_each(refuse);
+        }
         let gone = match found {
             Ok(Located::Known(owner)) => {
                 self.route(to, owner);
                 false
             }
-            Ok(Located::Stored(row)) if row.status == MatchStatus::Running && !row.is_parked() => {
+            Ok(Located::Stored(row))
+                if row.status == MatchStatus::Running && !row.is_parked() && !row.is_sleeping() =>
+            {
                 self.route(to, Owner::of(&row));
                 false
             }

@@ -77,6 +77,7 @@ pub struct Matches {
     pub(super) pinned: Pinned,
     /// Parked matches for which somebody waits.
     pub(super) awaited_parked: Mutex<BTreeSet<MatchId>>,
+    pub(super) waking: super::parking::Waking,
     pub(super) shared_pages: SharedPages,
     pub(super) turns: super::promotion::Turns,
     /// Trials and rollbacks that play a copy at the same time.
@@ -112,6 +113,7 @@ impl Matches {
             unrestorable: Default::default(),
             pinned: Pinned::default(),
             awaited_parked: Mutex::default(),
+            waking: Default::default(),
             shared_pages: SharedPages::default(),
             turns: super::promotion::Turns::default(),
             trials: tokio::sync::Semaphore::new(std::thread::available_parallelism().map_or(1, |count| count.get())),

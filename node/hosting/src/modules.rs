@@ -338,7 +338,7 @@ impl Modules {
         let compile = move || engine.compile_hashed(&component);
         let has_matches = (self.compiled().values()).any(|cell| cell.get().is_some_and(Module::is_shared));
         let compiled = match has_matches && !matches!(work, ModuleWork::Use) {
-            true => beside_matches(compile).await?,
+            true => beside_matches("compiling", compile).await?,
             false => blocking(compile).await?,
         };
         compiled.map_err(|error| match &error {
@@ -572,15 +572,18 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) 
 }
 
 /// Runs work at a low priority. It needs a thread of its own, since a priority cannot be raised again.
-async fn beside_matches<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {
+pub(crate) async fn beside_matches<T: Send + 'static>(
+    name: &str,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Refusal> {
     let (done, result) = oneshot::channel();
-    let thread = std::thread::Builder::new().name("compiling".into()).spawn(move || {
+    let thread = std::thread::Builder::new().name(name.into()).spawn(move || {
         if let Err(error) = rookery_platform::process::lower_thread_priority(COMPILING_NICE) {
-            tracing::debug!(%error, "a module is compiled at the priority of the matches");
+            tracing::debug!(%error, "background work has the priority of the matches");
         }
         let _ = done.send(work());
     });
-    thread.map_err(|error| Refusal::new(ErrorCode::Unavailable, format!("no thread can compile it: {error}")))?;
+    thread.map_err(|error| Refusal::new(ErrorCode::Unavailable, format!("no thread can be started: {error}")))?;
     result.await.map_err(|_| cut_short())
 }
 

@@ -99,6 +99,7 @@ impl Matches {
         if !row.status.is_live() {
             return Err(Refusal::new(ErrorCode::MatchClosed, "the match is over").with("status", row.status.as_str()));
         }
+        let row = self.wake(row).await?;
         let owner = row.configuration.owner.name.clone();
         let backup = row.configuration.backup.as_ref().map(|backup| backup.name.clone());
         let has_room = |name: &NodeName| {
@@ -309,7 +310,7 @@ async fn send(matches: &Arc<Matches>, match_id: MatchId, next: &NodeLife, frozen
 
 /// Finds out who owns a match after the next owner did not answer: by a swap to this node, under an epoch that makes
 /// the other's swap fail.
-async fn settle(matches: &Arc<Matches>, match_id: MatchId, from: Configuration) {
+pub(super) async fn settle(matches: &Arc<Matches>, match_id: MatchId, from: Configuration) {
     let to = Configuration {
         epoch: from.epoch + 1,
         owner: matches.context.local().clone(),

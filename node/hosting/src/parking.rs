@@ -3,12 +3,21 @@
 //!
 //! `stop` parks, `resume` resumes, `queue` decides who resumes what first, and `image` is what is stored. Invariant: parking and resuming
 //! are one compare-and-swap each. Between them no node runs the match, and after the second its image is void.
+//!
+//! A match that nobody needs is given up and claimed in the same way, while its clock goes on: `sleep` puts it to sleep, `wake` wakes it,
+//! and `alarms` does so for its timers. docs/internals/sleep.md has that design.
 
+mod alarms;
 mod image;
 mod queue;
 mod resume;
 mod shortfall;
+mod sleep;
 mod stop;
+mod wake;
 
+pub use self::alarms::{count_sleepers, ring_alarms};
 pub use self::resume::resume_parked;
+pub use self::sleep::put_to_sleep;
 pub use self::stop::Stop;
+pub(crate) use self::wake::Waking;

@@ -348,7 +348,7 @@ impl Matches {
     }
 
     /// The configuration of the room for this row's match.
-    fn room_config(&self, row: &MatchRow, module: &Module) -> RoomConfig {
+    pub(super) fn room_config(&self, row: &MatchRow, module: &Module) -> RoomConfig {
         let rules = &self.context.config().matches;
         RoomConfig {
             epoch: row.configuration.epoch,
@@ -363,6 +363,7 @@ impl Matches {
                 MatchKind::Match => Some(rules.empty_after.as_millis() as u64),
                 MatchKind::Zone => self.zone_rules(row).empty_after_ms,
             },
+            may_stay_empty: row.kind == MatchKind::Zone && self.zone_rules(row).may_stay_empty,
             empty_max_ms: rules.empty_max.as_millis() as u64,
             spectators_max: rules.spectators_max,
             password: start_record::password_of(row),

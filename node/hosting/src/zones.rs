@@ -81,11 +81,18 @@ impl Matches {
             .insert(name.to_owned())
             .then(|| Summoned(&self.summoning, name));
         let mut names = self.summoning.lock().clone();
-        let stored = store.zones_named(&prefix).await.map_err(|error| unavailable(&error))?;
-        if let Some((_, id)) = stored.iter().find(|(stored, _)| stored == name) {
-            return Ok(Some(*id));
+        if let Some(row) = store.get_match(name).await.map_err(|error| unavailable(&error))? {
+            return Ok(Some(row.id));
         }
-        names.extend(stored.into_iter().map(|(name, _)| name));
+        let count = store
+            .count_zones_named(&prefix)
+            .await
+            .map_err(|error| unavailable(&error))?;
+        // Some of them may be of longer patterns, which only matters near the bound.
+        if count + names.len() as u64 > max.into() {
+            let stored = store.zones_named(&prefix).await.map_err(|error| unavailable(&error))?;
+            names.extend(stored.into_iter().map(|(name, _)| name));
+        }
         let is_of_pattern = |other: &&String| {
             let zone = other.strip_prefix(world).and_then(|rest| rest.strip_prefix('/'));
             let found = zone.and_then(|zone| settings.worlds[world].pattern_of(zone));

@@ -424,6 +424,8 @@ impl Node {
         context.spawn(Arc::clone(matches).audit(move || drop(went_back.try_send(DatabaseWentBack.into()))));
         context.spawn(takeover::adopt(Arc::clone(matches)));
         context.spawn(parking::resume_parked(Arc::clone(matches)));
+        context.spawn(parking::ring_alarms(Arc::clone(matches)));
+        context.spawn(parking::count_sleepers(Arc::clone(matches)));
         context.spawn(rookery_admin::history::keep(Arc::clone(context), Arc::clone(matches)));
         context.spawn(rookery_hosting::modules::task::run(matches.modules().clone()));
         context.spawn(matches.modules().clone().confirm_heads());

@@ -181,7 +181,7 @@ pub(super) fn build(
             Box::pin(async move { near.serve_relayed(&operation, &arguments).await })
         }),
     );
-    rookery_backend::jobs::start(&backend, &member, &peers);
+    rookery_backend::jobs::start(&backend, &member);
     rookery_backend::schedules::start(context);
 
     // Services, on the registry of this node's sessions, which is still empty.
@@ -237,6 +237,10 @@ pub(super) fn build(
     context.spawn(rookery_hosting::rolling_back::run(
         Arc::clone(&matches),
         requests.rollbacks,
+    ));
+    context.spawn(rookery_hosting::parking::put_to_sleep(
+        Arc::clone(&matches),
+        requests.drowsy,
     ));
 
     // Players: the hub connects their sessions to matches, and calls the services.

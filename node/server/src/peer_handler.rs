@@ -256,12 +256,19 @@ fn summary(node: &Receivers) -> NodeSummary {
 async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: PeerRequest) -> PeerAnswer {
     match request {
         PeerRequest::Start { target: match_id } => start(&node.matches, match_id).await,
+        PeerRequest::Sleep { target, skip_ms } => {
+            (node.matches.sleep_now(target, skip_ms).await).map_or_else(PeerAnswer::Refused, found)
+        }
+        PeerRequest::Wake { target } => {
+            (node.matches.wake_here(target).await).map_or_else(PeerAnswer::Refused, |()| PeerAnswer::Done)
+        }
         PeerRequest::List(query) => PeerAnswer::Listed(node.matches.list_for_peer(&query)),
         PeerRequest::Seats { players } => PeerAnswer::Seats(node.hub.seats_here(&players)),
         PeerRequest::Summary => PeerAnswer::Summary(summary(&node)),
         PeerRequest::View { target: match_id } => match node.matches.executor().view(match_id).await {
             Some(view) => PeerAnswer::View(Box::new(peer::MatchView {
                 trouble: node.logs.trouble_of(match_id),
+                awake: (view.awake.clone()).map(|why| node.matches.why_none_sleeps().unwrap_or(why)),
                 ..view
             })),
             None => PeerAnswer::NotHere,
@@ -346,7 +353,11 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
             }
             PeerAnswer::Sessions(ended)
         }
-        PeerRequest::Access(change) => found(accounts.inspect(|accounts| accounts.learn([change])).is_some()),
+        PeerRequest::Access(change) => {
+            let (matches, barred) = (Arc::clone(&node.matches), change.clone());
+            node.context.spawn(async move { matches.unseat_barred(&barred).await });
+            found(accounts.inspect(|accounts| accounts.learn([change])).is_some())
+        }
         PeerRequest::SignedOut { families } => found(
             accounts
                 .inspect(|accounts| accounts.learn_sign_outs(families))
@@ -372,6 +383,10 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
             }
             if node.matches.executor().kick(match_id, player, reason).await {
                 return PeerAnswer::Done;
+            }
+            // It may have fallen asleep meanwhile.
+            if node.matches.executor().epoch_of(match_id).is_none() {
+                return PeerAnswer::NotHere;
             }
             PeerAnswer::Refused(Refusal::new(
                 ErrorCode::MatchNotJoined,

@@ -234,6 +234,8 @@ impl SessionServices for Services {
             | Request::MatchJoin { .. }
             | Request::MatchAbort { .. }
             | Request::MatchLeave { .. }
+            | Request::MatchMine { .. }
+            | Request::MatchDetach { .. }
             | Request::MatchSend { .. } => unreachable!("the session serves these itself"),
         }
     }
@@ -266,6 +268,8 @@ fn service_of(request: &Request) -> Option<Service> {
         | Request::MatchJoin { .. }
         | Request::MatchAbort { .. }
         | Request::MatchLeave { .. }
+        | Request::MatchMine { .. }
+        | Request::MatchDetach { .. }
         | Request::MatchSend { .. } => None,
     }
 }

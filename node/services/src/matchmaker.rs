@@ -333,6 +333,9 @@ impl Matchmaker {
                 Refusal::new(ErrorCode::ModuleInvalid, message).with("max_players", published.manifest.max_players)
             );
         }
+        self.matches
+            .check_sleepers(session.player(), &published.manifest)
+            .await?;
         let properties = self.own_properties(queue, session.player(), &fields.properties).await?;
         let ticket_of = |player, name: &str| NewTicket {
             id: TicketId::from_parts(self.context.unix_ms(), rand::random()),

@@ -40,6 +40,7 @@ use rookery_session::Session;
 use rookery_store::ZoneRow;
 use tokio::sync::Notify;
 
+use self::overview::ZoneStatus;
 use self::overview::{OwnerReport, WorldOverview};
 use self::view::{WorldView, WorldsView, ZoneView};
 
@@ -139,16 +140,16 @@ impl Worlds {
         }
     }
 
-    /// The state of a world that may be entered. If the cached state forbids that, it is read again. Zones that a release has just
+    /// Checks that a world may be entered. If the cached state forbids that, it is read again. Zones that a release has just
     /// added are waited for. If they do not start, the rest of a release's world stays open, since people play there.
-    async fn open(&self, world: &str) -> Result<WorldOverview, Refusal> {
+    async fn open(&self, world: &str) -> Result<(), Refusal> {
         let is_of_release = !self.context.config().worlds.by_name.contains_key(world);
         let mut age = CACHED_FOR;
         loop {
             let is_placing = self.wanted().changed_at.is_some_and(|at| at.elapsed() < PLACED_WITHIN);
             let why = match self.overview(age).await?.iter().find(|found| found.world == world) {
-                Some(found) if found.is_online() => return Ok(found.clone()),
-                Some(found) if is_of_release && !is_placing && found.started_zones_run() => return Ok(found.clone()),
+                Some(found) if found.is_online() => return Ok(()),
+                Some(found) if is_of_release && !is_placing && found.started_zones_run() => return Ok(()),
                 found => found.and_then(WorldOverview::why),
             };
             if is_placing {
@@ -244,12 +245,12 @@ impl Worlds {
 
     async fn read_overview(&self, settings: &GameSettings) -> Result<Vec<WorldOverview>, Refusal> {
         let rows = self.rows(settings).await?;
-        let rows_of_zones: Vec<ZoneRow> = rows.values().cloned().collect();
+        let rows_of_zones: Vec<ZoneRow> = rows.values().filter(|row| !row.is_sleeping()).cloned().collect();
         let answers = self.ask_owners(&rows_of_zones, None).await;
         let unpublished = self.unpublished(settings).await;
         let members = self.context.cluster().members().borrow().clone();
         let mut owners: BTreeMap<NodeLife, OwnerReport> = BTreeMap::new();
-        for row in rows.values() {
+        for row in &rows_of_zones {
             owners.entry(row.owner.clone()).or_insert_with(|| {
                 let member = node_id(&row.owner.name).and_then(|node| members.get(&node));
                 let lives = member.is_some_and(|member| {
@@ -269,6 +270,7 @@ impl Worlds {
             report.failures.extend(here.trouble);
         }
         let facts = overview::Facts {
+            drowsy: self.drowsy(settings, &rows_of_zones).await,
             rows,
             owners,
             unpublished,
@@ -276,6 +278,29 @@ impl Worlds {
             failures: report.failures,
         };
         Ok(overview::assemble(&settings.worlds, &facts))
+    }
+
+    /// Those of these zones whose modules sleep.
+    async fn drowsy(&self, settings: &GameSettings, awake: &[ZoneRow]) -> BTreeSet<String> {
+        let (mut sleeps, mut drowsy) = (BTreeMap::new(), BTreeSet::new());
+        for row in awake {
+            let zone = row
+                .name
+                .split_once('/')
+                .and_then(|(world, zone)| settings.worlds.get(world)?.zones.get(zone));
+            let Some(module) = zone.map(|zone| &zone.module) else {
+                continue;
+            };
+            if !sleeps.contains_key(module) {
+                let published = self.matches.modules().resolve(module).await;
+                sleeps.insert(
+                    module,
+                    published.is_ok_and(|published| published.manifest.sleep_after_ms().is_some()),
+                );
+            }
+            drowsy.extend(sleeps[module].then(|| row.name.clone()));
+        }
+        drowsy
     }
 
     /// The live rows of all zones, by their names.
@@ -362,7 +387,11 @@ fn world_state(overview: &WorldOverview) -> WorldState {
             .map(|zone| ZoneState {
                 zone: zone.zone.clone(),
                 target: zone.match_id(),
-                state: zone.state.as_str().into(),
+                // A player cannot tell the two apart, and released clients know no other word.
+                state: match zone.state {
+                    ZoneStatus::Sleeping => ZoneStatus::Running.as_str().into(),
+                    state => state.as_str().into(),
+                },
                 players: zone.players,
                 neighbours: zone.neighbours.clone(),
             })
@@ -381,7 +410,11 @@ fn world_view(overview: &WorldOverview) -> WorldView {
             .map(|zone| ZoneView {
                 zone: zone.zone.clone(),
                 id: zone.match_id(),
-                owner: zone.row.as_ref().map(|row| row.owner.name.to_string()),
+                owner: zone
+                    .row
+                    .as_ref()
+                    .filter(|row| !row.is_sleeping())
+                    .map(|row| row.owner.name.to_string()),
                 state: zone.state.as_str().into(),
                 players: zone.players,
                 neighbours: zone.neighbours.clone(),

@@ -15,6 +15,7 @@ pub(super) mod last_view;
 mod links;
 mod lookup;
 mod names;
+mod own_matches;
 mod passwords;
 mod player;
 pub(super) mod quick;

@@ -180,6 +180,11 @@ impl<L: Listener> MatchLink<L> {
         self.head.get_or_insert(Arc::new(head));
     }
 
+    /// Whether a seat in this match outlives its player's session.
+    pub fn keeps_seats(&self) -> bool {
+        self.head.as_ref().is_some_and(|head| head.keeps_seats)
+    }
+
     /// Whether no session here needs the link.
     pub fn is_idle(&self) -> bool {
         self.seats.is_empty() && self.pending.is_empty() && self.detaching.is_empty()

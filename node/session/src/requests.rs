@@ -74,6 +74,14 @@ impl SessionHandle for Session {
                 self.outbox.close(Close::NORMAL);
             }
             Request::MatchLeave { target: match_id } => self.match_leave(id, &match_id),
+            Request::MatchDetach { target: match_id } => self.match_detach(id, &match_id),
+            Request::MatchMine { module, limit, cursor } => {
+                self.run_in_background(id, move |hub, session| async move {
+                    let query = query_of(module, Vec::new(), limit, cursor)?;
+                    let (matches, cursor) = hub.own_matches(session.player(), query).await?;
+                    Ok(Some(ServerMessage::MatchMineListed { matches, cursor }))
+                });
+            }
             Request::MatchJoin {
                 target: match_id,
                 ctx,
@@ -323,12 +331,24 @@ impl Session {
         }
     }
 
-    /// Gives up all seats.
+    fn match_detach(self: &Arc<Self>, id: Option<i64>, match_id: &str) {
+        let Some((target, joined)) = self.joined_match(match_id).filter(|(_, joined)| joined.seat.is_some()) else {
+            return self.refuse(id, not_joined());
+        };
+        let mut link = joined.link.lock();
+        link.detach(self.hub.context().now_ms(), self, &*self.hub);
+        self.forget_match(target);
+        self.send(id, &ServerMessage::MatchDetached { target });
+    }
+
+    /// Gives up all seats, except those that outlive a session.
     pub(super) fn leave_all(self: &Arc<Self>) {
         let joined: Vec<JoinedMatch> = self.matches().values().cloned().collect();
         for joined in joined {
             let mut link = joined.link.lock();
-            link.leave(self.hub.context().now_ms(), self, None, &*self.hub);
+            if !link.keeps_seats() {
+                link.leave(self.hub.context().now_ms(), self, None, &*self.hub);
+            }
         }
     }
 

@@ -95,14 +95,7 @@ impl Store {
         let work = transact(&self.inner.database, async |transaction| {
             let mut refused = BTreeSet::new();
             for save in images {
-                let args = args![
-                    save.id.to_string(),
-                    save.epoch,
-                    save.event,
-                    save.part.to_vec(),
-                    save.image.to_vec()
-                ];
-                if transaction.large_rows(&WRITE, args).await?.is_empty() {
+                if !write(transaction, save).await? {
                     refused.insert(save.id);
                 }
             }
@@ -151,4 +144,16 @@ impl Store {
         })
         .await
     }
+}
+
+/// Returns whether the image was taken.
+pub(super) async fn write(transaction: &mut super::sql::Transaction, save: &ImageSave) -> Result<bool, StoreError> {
+    let args = args![
+        save.id.to_string(),
+        save.epoch,
+        save.event,
+        save.part.to_vec(),
+        save.image.to_vec()
+    ];
+    Ok(!transaction.large_rows(&WRITE, args).await?.is_empty())
 }

@@ -68,6 +68,7 @@ mod saves;
 mod schedules;
 mod sign_ins;
 mod single_writes;
+mod sleepers;
 mod succession;
 mod tickets;
 mod tombstones;
@@ -142,6 +143,7 @@ pub use self::sanctions::{Claimant, Sanction, SanctionKind};
 pub use self::saves::{Save, Saved};
 pub use self::schedules::{ScheduleRow, ScheduleStep};
 pub use self::sign_ins::{SignInRow, TokenStep};
+pub use self::sleepers::{DueSleeper, PlayedMatch, Sleep, SleepState, SleeperCount, SleeperRow, WAKE_TRIES_MAX};
 pub use self::succession::{Swap, WrittenOff};
 pub use self::tickets::{
     BackfillClaim, Claim, Claimed, DepthRow, FormedPlayer, NewTicket, NewTickets, PoolRow, QueueOutcome, SweepOutcome,

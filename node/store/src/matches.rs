@@ -165,7 +165,7 @@ const INSERT: Sql = Sql {
                      select 1 from names n join matches m on m.id = n.match_id
                      where n.name = r.value ->> 2 and m.ended_at is null))
                  and (r.value ->> 17 is null or r.value ->> 17 > (
-                     select count(*) from matches m where m.creator = r.value ->> 10 and m.ended_at is null))
+                     select count(*) from matches m where m.creator = r.value ->> 10 and m.ended_at is null and m.owner <> '_asleep_'))
              on conflict do nothing
              returning id, created_at",
     postgres: "insert into matches (id, kind, name, module, digest, durability, params, seed, limits, invited, creator, private,
@@ -180,7 +180,7 @@ const INSERT: Sql = Sql {
                        select 1 from names n join matches m on m.id = n.match_id
                        where n.name = r.v ->> 2 and m.ended_at is null))
                    and (r.v ->> 17 is null or (r.v ->> 17)::bigint > (
-                       select count(*) from matches m where m.creator = r.v ->> 10 and m.ended_at is null))
+                       select count(*) from matches m where m.creator = r.v ->> 10 and m.ended_at is null and m.owner <> '_asleep_'))
                on conflict do nothing
                returning id, created_at",
 };
@@ -198,7 +198,7 @@ const CONFLICTS: Sql = Sql {
              union all
              select no, 'quick', m.id, 0 from r join matches m on m.quick_key = r.quick_key and m.ended_at is null
              union all
-             select no, 'many', '', (select count(*) from matches m where m.creator = r.creator and m.ended_at is null) from r",
+             select no, 'many', '', (select count(*) from matches m where m.creator = r.creator and m.ended_at is null and m.owner <> '_asleep_') from r",
     postgres: "with r as (select (v ->> 0)::bigint as no, v ->> 1 as id, v ->> 2 as name, v ->> 3 as quick_key,
                               v ->> 4 as creator from jsonb_array_elements($1::jsonb) as a (v))
                select no, 'same' as why, m.id as id, m.created_at as number from r join matches m on m.id = r.id
@@ -210,7 +210,7 @@ const CONFLICTS: Sql = Sql {
                union all
                select no, 'quick', m.id, 0 from r join matches m on m.quick_key = r.quick_key and m.ended_at is null
                union all
-               select no, 'many', '', (select count(*) from matches m where m.creator = r.creator and m.ended_at is null)
+               select no, 'many', '', (select count(*) from matches m where m.creator = r.creator and m.ended_at is null and m.owner <> '_asleep_')
                from r",
 };
 

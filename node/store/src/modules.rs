@@ -173,6 +173,13 @@ const NEWEST: Sql =
 const COUNT_MATCHES: Sql =
     Sql::both("select digest, count(*) as matches from matches where ended_at is null group by digest");
 
+const COUNT_AWAKE: Sql = Sql::both(
+    "select digest, count(*) as matches from (
+         select digest || '' as digest from matches where ended_at is null and owner_generation > 0
+         union all select (select digest from matches m where m.id = p.match_id and m.ended_at is null) from parked p
+     ) as used where digest is not null group by digest",
+);
+
 /// A version that is published by hand no longer goes with the release that brought it.
 const KEEP: Sql = Sql::both("delete from release_modules where digest = $1");
 
@@ -342,7 +349,16 @@ impl Store {
 
     /// The number of live matches of each module that has any.
     pub async fn module_matches(&self) -> Result<BTreeMap<Digest, u64>, StoreError> {
-        let rows = self.read("count_matches", &COUNT_MATCHES, args![]).await?;
+        self.count_by_module(&COUNT_MATCHES).await
+    }
+
+    /// The same without those that sleep.
+    pub async fn awake_module_matches(&self) -> Result<BTreeMap<Digest, u64>, StoreError> {
+        self.count_by_module(&COUNT_AWAKE).await
+    }
+
+    async fn count_by_module(&self, sql: &Sql) -> Result<BTreeMap<Digest, u64>, StoreError> {
+        let rows = self.read("count_matches", sql, args![]).await?;
         rows.iter()
             .map(|row| Ok((row.parse("digest")?, row.unsigned("matches")?)))
             .collect()

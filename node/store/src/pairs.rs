@@ -41,6 +41,25 @@ pub(super) const SWAP: Sql = Sql {
     ),
 };
 
+/// A row of [`SWAP`] by which an owner gives its match up, to this name and generation.
+pub(super) fn giving_up(id: MatchId, from: &super::Configuration, name: &str, generation: u64) -> serde_json::Value {
+    let (epoch, owner) = (from.epoch, &from.owner);
+    let (backup, backup_generation) = from.backup.as_ref().map(|life| (&life.name, life.generation)).unzip();
+    json!([
+        id,
+        epoch,
+        owner.name,
+        owner.generation,
+        backup,
+        backup_generation,
+        epoch + 1,
+        name,
+        generation,
+        null,
+        null
+    ])
+}
+
 const BACKED_UP_BY: Sql = Sql::both(
     "select id, epoch from matches where backup = $1 and backup_generation = $2 and backup is not null and ended_at is null",
 );

@@ -9,7 +9,6 @@ use bytes::Bytes;
 use rookery_boxed::boxed;
 use rookery_protocol::MatchId;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
 use super::matches::row::PARKED_GENERATION;
 use super::matches::{Configuration, MatchRow, columns, match_row};
@@ -119,23 +118,10 @@ impl Store {
         parkings: &[Parking],
         region: Option<String>,
     ) -> Result<BTreeSet<MatchId>, StoreError> {
-        let swaps = Arg::list(parkings.iter().map(|parking| {
-            let Configuration { epoch, owner, backup } = &parking.from;
-            let (backup, generation) = backup.as_ref().map(|life| (&life.name, life.generation)).unzip();
-            json!([
-                parking.id,
-                epoch,
-                owner.name,
-                owner.generation,
-                backup,
-                generation,
-                epoch + 1,
-                owner.name,
-                PARKED_GENERATION,
-                null,
-                null
-            ])
-        }));
+        let swap = |Parking { id, from, .. }: &Parking| {
+            pairs::giving_up(*id, from, from.owner.name.as_str(), PARKED_GENERATION)
+        };
+        let swaps = Arg::list(parkings.iter().map(swap));
         let mut bytes: Vec<u8> = Vec::new();
         let rows = Arg::list(parkings.iter().map(
             |Parking {

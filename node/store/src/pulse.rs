@@ -64,6 +64,13 @@ macro_rules! pulse {
                 "select sum(published_at + 1) + (select coalesce(sum(done_until + 1), 0) from schedules) from module_heads"
             ),
             sign!(8192, "parked", "select 1 from parked order by match_id limit 1"),
+            sign!(32768, "alarm", "select 1 + min(wake_at) from sleepers where wake_at is not null"),
+            sign!(
+                65536,
+                "owned_zones",
+                "select sum(2 * epoch + case status when 'running' then 1 else 0 end) from matches
+                 where kind = 'zone' and ended_at is null and owner_generation > 0"
+            ),
             sign!(16384, "releases", "select mark from release_state"),
             sign!(32, "content", "select last from content_state"),
             sign!(

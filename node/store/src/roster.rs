@@ -138,7 +138,7 @@ const LIVE: Sql = Sql::both(concat!(
     columns!(),
     " from matches m where m.id in (
          select p.match_id from match_players p where p.player = $1
-             and (select ended_at from matches where id = p.match_id) is null limit $2)
+             and (select ended_at is null and owner <> $3 from matches where id = p.match_id) limit $2)
      order by m.id"
 ));
 
@@ -214,7 +214,16 @@ impl Store {
 
     /// The live matches in which a player has had a seat, as of some seconds ago.
     pub async fn live_matches_with(&self, player: PlayerId) -> Result<Vec<MatchRow>, StoreError> {
-        let args = args![player.to_string(), LIVE_MAX];
+        self.matches_with(player, "").await
+    }
+
+    /// The same without those that sleep.
+    pub async fn awake_matches_with(&self, player: PlayerId) -> Result<Vec<MatchRow>, StoreError> {
+        self.matches_with(player, super::matches::row::SLEEPING_OWNER).await
+    }
+
+    async fn matches_with(&self, player: PlayerId, except_owner: &str) -> Result<Vec<MatchRow>, StoreError> {
+        let args = args![player.to_string(), LIVE_MAX, except_owner];
         let rows = self.read("list_matches", &LIVE, args).await?;
         rows.iter().map(match_row).collect()
     }

@@ -147,6 +147,7 @@ impl Store {
                 return Ok(None);
             }
             if kind == SanctionKind::Ban {
+                transaction.change(&super::sleepers::ROUSE, args![id.as_str()]).await?;
                 let args = args![id, until_ms.unwrap_or(NEVER_MS), refresh_ms];
                 transaction.change(&KEEP_TOKENS, args).await?;
             }

@@ -44,7 +44,7 @@ pub struct Saved {
 
 /// Each row `[id, epoch, incarnation, event, saved by, where its state begins in $2, its length, that of the part after it]`.
 /// The match's row is locked meanwhile.
-const WRITE: Sql = Sql {
+pub(super) const WRITE: Sql = Sql {
     sqlite: "insert into saves (match_id, epoch, incarnation, event, saved_by, state, part, saved_at, life)
              select m.id, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, substr($2, r.value ->> 5, r.value ->> 6),
                  substr($2, (r.value ->> 5) + (r.value ->> 6), r.value ->> 7), (select now_ms from clock),
@@ -79,27 +79,10 @@ impl Store {
     /// epoch or have a newer saved state.
     #[near]
     pub async fn save_matches(&self, saves: &[Save]) -> Result<BTreeSet<MatchId>, StoreError> {
-        // To SQLite a part of an empty blob is null.
-        let mut bytes = vec![0];
-        let rows = Arg::list(saves.iter().map(|save| {
-            let (begin, state, part) = (bytes.len() + 1, &save.state, &save.part);
-            bytes.extend_from_slice(state);
-            bytes.extend_from_slice(part);
-            (
-                save.id,
-                save.epoch,
-                save.incarnation,
-                save.event,
-                &save.saved_by,
-                begin,
-                state.len(),
-                part.len(),
-            )
-        }));
         let writing = Box::pin(
             self.inner
                 .database
-                .write_alone(&WRITE, args![rows, bytes], Counting::Counted),
+                .write_alone(&WRITE, arguments(saves), Counting::Counted),
         );
         let rows = self.timed("save_matches", self.deadline(), writing).await?;
         let written = rows.iter().map(|row| row.parse("match_id"));
@@ -125,4 +108,26 @@ impl Store {
             saved_at_ms: row.unsigned("saved_at")?,
         }))
     }
+}
+
+/// The arguments of [`WRITE`].
+pub(super) fn arguments(saves: &[Save]) -> Vec<Arg> {
+    // To SQLite a part of an empty blob is null.
+    let mut bytes = vec![0];
+    let rows = Arg::list(saves.iter().map(|save| {
+        let (begin, state, part) = (bytes.len() + 1, &save.state, &save.part);
+        bytes.extend_from_slice(state);
+        bytes.extend_from_slice(part);
+        (
+            save.id,
+            save.epoch,
+            save.incarnation,
+            save.event,
+            &save.saved_by,
+            begin,
+            state.len(),
+            part.len(),
+        )
+    }));
+    args![rows, bytes]
 }

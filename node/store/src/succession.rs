@@ -72,7 +72,7 @@ pub(super) use holds_lease;
 macro_rules! lease_is_over {
     () => {
         concat!(
-            "backup is null and owner_generation <> 0 and not exists (
+            "backup is null and owner_generation > 0 and not exists (
                  select 1 from nodes n where n.name = matches.owner and n.generation = matches.owner_generation and ",
             holds_lease!(),
             ")"
@@ -100,7 +100,7 @@ macro_rules! lapsed {
 /// The owner is one of [`lapsed`], or another life of it is registered, which is final.
 macro_rules! owner_is_over {
     () => {
-        "backup is null and owner_generation <> 0 and (
+        "backup is null and owner_generation > 0 and (
              exists (select 1 from lapsed l where l.name = matches.owner and l.generation = matches.owner_generation)
              or not exists (
                  select 1 from nodes n where n.name = matches.owner and n.generation = matches.owner_generation))"

@@ -19,6 +19,10 @@ pub struct ZoneRow {
 }
 
 impl ZoneRow {
+    pub fn is_sleeping(&self) -> bool {
+        super::matches::row::is_nobody(&self.owner)
+    }
+
     /// Its part of the mark of [`Sign::Zones`](crate::Sign::Zones).
     pub fn mark(&self) -> u64 {
         2 * self.epoch + u64::from(self.status == MatchStatus::Running)
@@ -41,12 +45,26 @@ const NAMED: Sql = Sql {
                where kind = 'zone' and ended_at is null and name collate \"C\" >= $1 and name collate \"C\" < $2",
 };
 
+const COUNT_NAMED: Sql = Sql {
+    sqlite: "select count(*) as zones from matches where kind = 'zone' and ended_at is null and name >= $1 and name < $2",
+    postgres: "select count(*) as zones from matches
+               where kind = 'zone' and ended_at is null and name collate \"C\" >= $1 and name collate \"C\" < $2",
+};
+
 #[boxed]
 impl Store {
     /// The live zones among these names.
     pub async fn zones(&self, names: &[&str]) -> Result<Vec<ZoneRow>, StoreError> {
         let rows = self.read("list_zones", &ZONES, args![json!(names).to_string()]).await?;
         rows.iter().map(zone_row).collect()
+    }
+
+    /// How many live zones have names that begin like this.
+    pub async fn count_zones_named(&self, prefix: &str) -> Result<u64, StoreError> {
+        let rows = self
+            .read("list_zones", &COUNT_NAMED, args![prefix, format!("{prefix}\u{7f}")])
+            .await?;
+        rows.first().map_or(Ok(0), |row| row.unsigned("zones"))
     }
 
     /// The names and ids of the live zones whose names begin like this.

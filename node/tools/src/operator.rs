@@ -15,6 +15,7 @@ use axum::http::Response;
 use clap::Args;
 use parking_lot::Mutex;
 use rookery_admin::ops::modules::SIGNATURE;
+use rookery_admin::ops::view::{UpgradeSleepingRequest, UpgradingSleeping};
 use rookery_config::text;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use serde::Serialize;
@@ -170,6 +171,16 @@ impl OpsClient {
         self.json(path, |url| {
             self.prepared(self.agent.post(url), ANSWER_TIMEOUT).send_json(body)
         })
+    }
+
+    /// Has the sleeping matches of a module upgraded when they wake, and returns how many they are.
+    pub fn upgrade_sleeping(&self, route: &str, request: &UpgradeSleepingRequest) -> Result<u64, OpsError> {
+        match self.post::<UpgradingSleeping>(route, request) {
+            // Nothing sleeps in a cluster of 0.4.0.
+            Err(OpsError::Refused(refusal)) if refusal.code == ErrorCode::UnknownType => Ok(0),
+            Err(OpsError::NotOurs { status: 404 | 405, .. }) => Ok(0),
+            answer => answer.map(|answer| answer.matches),
+        }
     }
 
     /// Publishes a component, with its signature if there is one.

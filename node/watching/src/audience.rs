@@ -54,7 +54,8 @@ impl Audiences {
         row: &MatchRow,
         delay_ms: u64,
     ) -> Result<Arc<Roster>, Refusal> {
-        let open = |reply| Command::Open(Arc::clone(session), Box::new(row.clone()), delay_ms, reply);
+        let row = session.hub().matches().wake(row.clone()).await?;
+        let open = |reply| Command::Open(Arc::clone(session), Box::new(row), delay_ms, reply);
         let answer = tokio::time::timeout(ANSWERED_WITHIN, self.ask(session.hub(), open)).await;
         answer.map_err(|_| try_again("the match's node does not answer"))?
     }

@@ -278,6 +278,14 @@ impl<'a> Fields<'a> {
             "match.leave" => Request::MatchLeave {
                 target: self.text(Field::Match)?,
             },
+            "match.detach" => Request::MatchDetach {
+                target: self.text(Field::Match)?,
+            },
+            "match.mine" => Request::MatchMine {
+                module: self.maybe_text(Field::Module)?,
+                limit: self.limit()?,
+                cursor: self.maybe_text(Field::Cursor)?,
+            },
             "match.create" => Request::MatchCreate {
                 module: self.text(Field::Module)?,
                 params: self.maybe_payload(Field::Params, frame)?,

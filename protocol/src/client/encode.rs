@@ -9,7 +9,7 @@ use bytes::Bytes;
 use serde_json::Value as Json;
 
 use super::function::{CounterMessage, FunctionMessage};
-use super::matches::{Departure, ListedMatch, MatchJoined, PlayerInfo};
+use super::matches::{Departure, ListedMatch, MatchJoined, OwnMatch, PlayerInfo};
 use super::message::ServerMessage;
 use super::msgpack;
 use super::payload::{Encoding, PayloadCodec, PayloadOut};
@@ -106,11 +106,15 @@ impl ServerMessage {
                 map.display("match", target);
                 map.maybe_text("code", code.as_deref());
             }),
-            Self::MatchLeft { target } | Self::MatchLost { target } => {
+            Self::MatchLeft { target } | Self::MatchDetached { target } | Self::MatchLost { target } => {
                 message(encoding, 96, kind, id, |map| map.display("match", target))
             }
             Self::MatchListed { matches, cursor } => message(encoding, 64 + 160 * matches.len(), kind, id, |map| {
                 map.list("matches", matches, |listed, out| out.map(|map| map.listed(listed)));
+                map.maybe_text("cursor", cursor.as_deref());
+            }),
+            Self::MatchMineListed { matches, cursor } => message(encoding, 64 + 160 * matches.len(), kind, id, |map| {
+                map.list("matches", matches, |own, out| out.map(|map| map.own(own)));
                 map.maybe_text("cursor", cursor.as_deref());
             }),
             Self::MatchJoined(joined) => message(encoding, 256 + 96 * joined.players.len(), kind, id, |map| {
@@ -217,6 +221,8 @@ impl ServerMessage {
             Self::MatchJoined(_) => "match.joined",
             Self::MatchAborting => "match.aborting",
             Self::MatchLeft { .. } => "match.left",
+            Self::MatchMineListed { .. } => "match.mine_listed",
+            Self::MatchDetached { .. } => "match.detached",
             Self::MatchApplied { .. } => "match.applied",
             Self::MatchData { .. } => "match.data",
             Self::MatchPlayers { .. } => "match.players",
@@ -652,6 +658,14 @@ impl MapWriter<'_> {
         if let Some(to) = &gone.to {
             self.display("to", to);
         }
+    }
+
+    fn own(&mut self, own: &OwnMatch) {
+        self.display("match", &own.target);
+        self.text("module", &own.module);
+        let label = own.label.iter().map(|(key, value)| (key, value));
+        self.field("label").entries(label, |value, out| out.text(value));
+        self.text("status", &own.status);
     }
 
     fn listed(&mut self, listed: &ListedMatch) {

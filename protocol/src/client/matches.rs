@@ -175,6 +175,22 @@ pub struct ListedMatch {
     pub connected: Option<u32>,
 }
 
+/// One entry of `match.mine_listed`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OwnMatch {
+    /// The match's id.
+    #[serde(rename = "match")]
+    pub target: MatchId,
+    /// The match's module.
+    pub module: String,
+    /// Keys and values that the match logic has set, such as whose turn it is.
+    #[serde(with = "label_map")]
+    pub label: Vec<(String, String)>,
+    /// `running`, `sleeping`, or `waiting` while it is parked or its node does not answer. The label of one that waits is empty, and the
+    /// player may have left it.
+    pub status: String,
+}
+
 /// A label travels as a map, in the order in which the module gave it.
 mod label_map {
     use serde::de::{MapAccess, Visitor};

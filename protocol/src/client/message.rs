@@ -6,7 +6,7 @@
 use super::channel::ChannelMessage;
 use super::function::{CounterMessage, FunctionMessage};
 use super::leaderboard::LeaderboardPage;
-use super::matches::{Departure, LastCommits, ListedMatch, MatchJoined, PlayerInfo, Settlement};
+use super::matches::{Departure, LastCommits, ListedMatch, MatchJoined, OwnMatch, PlayerInfo, Settlement};
 use super::notification::NotificationMessage;
 use super::payload::PayloadOut;
 use super::player::PlayerMessage;
@@ -99,12 +99,24 @@ pub enum ServerMessage {
         /// The cursor for the next page. Absent on the last page.
         cursor: Option<String>,
     },
+    /// One page of the player's own matches. It may have fewer than were asked for, and still a cursor.
+    MatchMineListed {
+        /// The matches, the newest first.
+        matches: Vec<OwnMatch>,
+        /// The cursor for the next page. Absent on the last page.
+        cursor: Option<String>,
+    },
     /// The player has a seat. Published values that the seat may see follow as `match.data`.
     MatchJoined(MatchJoined),
     /// The node has noted the abort. The answer to the join says whether it came in time.
     MatchAborting,
     /// The seat is given up.
     MatchLeft {
+        /// The match's id.
+        target: MatchId,
+    },
+    /// The session no longer follows the match, and the player keeps the seat.
+    MatchDetached {
         /// The match's id.
         target: MatchId,
     },

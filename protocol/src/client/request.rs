@@ -105,6 +105,17 @@ pub enum Request {
         /// when polling. Nodes of earlier versions ignore it. Default: `false`.
         shared: bool,
     },
+    /// Lists the matches in which the player has a seat, on any device, the newest first and without zones. It wakes none of them.
+    ///
+    /// Answered by `match.mine_listed`. Refused with `unavailable`.
+    MatchMine {
+        /// Only matches of this module. Default: all modules.
+        module: Option<String>,
+        /// How many matches to list, at most 500. Default: 100.
+        limit: Option<u32>,
+        /// The `cursor` of the previous page. Default: the newest match.
+        cursor: Option<String>,
+    },
     /// Takes a seat in a match, on whichever node it runs. Published values follow the answer.
     ///
     /// A player has at most one seat in a match. Joining again returns the same seat, which moves to the session that
@@ -141,6 +152,14 @@ pub enum Request {
     ///
     /// Answered by `match.left`. Refused with `match.not_joined`.
     MatchLeave {
+        /// The match's id, or the name that the session joined by.
+        target: String,
+    },
+    /// Stops following a match and keeps the seat, as if the connection were lost. The seat is away for the module's grace period,
+    /// and `match.join` takes it again.
+    ///
+    /// Answered by `match.detached`. Refused with `match.not_joined`.
+    MatchDetach {
         /// The match's id, or the name that the session joined by.
         target: String,
     },
@@ -187,6 +206,8 @@ impl Request {
             Self::MatchJoin { .. } => "match.join",
             Self::MatchAbort { .. } => "match.abort",
             Self::MatchLeave { .. } => "match.leave",
+            Self::MatchMine { .. } => "match.mine",
+            Self::MatchDetach { .. } => "match.detach",
             Self::MatchSend { .. } => "match.send",
             Self::Queue(_) => "queue",
             Self::Party(_) => "party",

@@ -91,6 +91,7 @@ impl HostPart {
             tick_hz: start.tick_hz,
             synced: self.state().is_some(),
             public: false,
+            keeps_seats: false,
         }
     }
 }

@@ -249,6 +249,10 @@ pub enum Topic {
     Audience {
         watchers: u32,
     },
+    /// `match.resumed` with the reason `woken`.
+    MatchWoken {
+        slept_ms: u64,
+    },
 }
 
 /// Why a match was ended from outside.

@@ -91,6 +91,7 @@ fn call_and_input(event: &Event) -> (&'static str, String) {
             Topic::Operator { data } => ("signal", format!("operator {}", excerpt(data.as_bytes()))),
             Topic::Audience { watchers } => ("signal", format!("audience {watchers}")),
             Topic::MatchResumed { reason } => ("signal", format!("match.resumed {reason}")),
+            Topic::MatchWoken { slept_ms } => ("signal", format!("match.resumed woken {slept_ms}")),
             Topic::MatchEnding { reason } => ("signal", format!("match.ending {reason}")),
             Topic::ContentChanged { collection, key } => ("signal", format!("content.changed {collection} {key}")),
             Topic::InviteeAdded(invitee) => ("signal", format!("invitee.added {}", invitee.player)),

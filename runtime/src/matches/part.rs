@@ -31,6 +31,7 @@ use crate::wasm::manifest::TICK_HZ_MAX;
 mod departures;
 mod lapsed;
 mod mail;
+mod nap;
 mod packed;
 mod start_record;
 
@@ -38,6 +39,7 @@ use self::departures::Departures;
 pub(crate) use self::departures::Leaver;
 pub use self::lapsed::Lapsed;
 pub use self::mail::{FORWARDED_FOR_MS, Forward, Mark, Posted};
+pub use self::nap::{Nap, TimerNotes};
 pub use self::start_record::{Invitee, StartRecord};
 
 /// How many output numbers an incarnation has: `seq` = incarnation × 2^40 + count, which is an exact integer in a
@@ -196,6 +198,8 @@ pub struct HostPart {
     /// The guest may put patches and ask for the past of several rows, and gets inputs as records. False in what 0.3.0 has stored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) takes_short_forms: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) nap: Option<Box<Nap>>,
 }
 
 impl HostPart {
@@ -233,6 +237,7 @@ impl HostPart {
             is_state_stale: false,
             tells_rows_apart: true,
             takes_short_forms: true,
+            nap: None,
             start,
         }
     }
@@ -249,10 +254,11 @@ impl HostPart {
         self.now_ms = self.now_ms.max(unix_ms.saturating_sub(self.start.unix_start_ms));
     }
 
-    /// Continues the match on another node or as a new incarnation. The match's clock was paused meanwhile, so the
+    /// Continues the match on another node or as a new incarnation. Unless it slept, its clock was paused meanwhile, so the
     /// start time is moved for the time of day to be right: `unix_now_ms` is the current time. A new incarnation draws other
     /// random numbers than the past that was undone, in which they may have become keys of commits.
     pub fn resumed(mut self, incarnation: u32, unix_now_ms: u64) -> HostPart {
+        self.sleep_until(unix_now_ms);
         self.start.unix_start_ms = unix_now_ms.saturating_sub(self.now_ms);
         if incarnation != self.start.incarnation {
             self.start.incarnation = incarnation;
@@ -439,6 +445,11 @@ impl HostPart {
     /// Players and spectators without the bots, whether present or away.
     pub fn human_count(&self) -> usize {
         self.seats.humans()
+    }
+
+    /// Players and spectators who are not away.
+    pub fn connected_count(&self) -> usize {
+        self.seats.connected()
     }
 
     /// When the seat that has been away longest went away.

@@ -162,6 +162,11 @@ impl Seats {
         self.playing - self.playing_away
     }
 
+    /// Players and spectators who are not away. No bot is ever away.
+    pub fn connected(&self) -> usize {
+        self.humans().saturating_sub(self.away.len())
+    }
+
     pub fn spectators(&self) -> usize {
         self.by_seat.len() - self.playing
     }

@@ -21,6 +21,7 @@ use super::trap::Failure;
 use crate::matches::effect::Effect;
 use crate::matches::event::{Event, TrapKind};
 use crate::matches::output::{Audience, Body};
+use crate::matches::part::TimerNotes;
 use crate::matches::part::{FOLLOW_UP_DEPTH_MAX, HostPart};
 
 pub(super) mod backend;
@@ -251,6 +252,21 @@ impl HostState {
         if self.call.log.len() < self.part.start.limits.log_lines as usize {
             self.call.log.push((level, line));
         }
+    }
+
+    /// Notes which timers a call of `save` has cancelled or set, before that is rolled back.
+    pub(crate) fn note_timers(&mut self) {
+        let mut notes = TimerNotes::default();
+        for undo in &self.call.undo {
+            match undo {
+                Undo::Timer { id, .. } if self.part.has_timer(*id) => notes.has_unsaved = true,
+                Undo::Timer { id, .. } => notes.pausing.push(*id),
+                _ => {}
+            }
+        }
+        notes.pausing.sort_unstable();
+        notes.pausing.dedup();
+        self.call.timer_notes = notes;
     }
 
     /// Rolls back everything that the guest has requested in this event.

@@ -52,8 +52,15 @@ pub const TICK_HZ_MAX: u32 = 128;
 /// can demand.
 pub const SEATS_MAX: u32 = 100_000;
 
-/// The longest grace period: an abandoned seat is kept for a day at most.
+/// The longest grace period in a match that does not sleep: a day.
 pub const GRACE_MS_MAX: u32 = 24 * 60 * 60 * 1_000;
+
+/// The longest grace period in a match that sleeps: a leap year.
+pub const LONG_GRACE_MS_MAX: u64 = 366 * GRACE_MS_MAX as u64;
+
+/// Replaces `grace-ms`, whose 32 bits end at 49 days. That field then has its largest value, which a node of 0.4.0 refuses.
+const LONG_GRACE_KEY: &str = "long-grace-ms";
+const SLEEP_KEY: &str = "sleep-after-ms";
 
 const WATCH_DELAY_KEY: &str = "watch-delay-ms";
 const WATCH_DELAY_MS_MAX: u32 = 15 * 60 * 1_000;
@@ -150,6 +157,22 @@ impl Manifest {
         self.millis("empty-ms")
     }
 
+    /// How long nobody must have been connected before a match falls asleep; none if its matches never do.
+    pub fn sleep_after_ms(&self) -> Option<u32> {
+        self.millis(SLEEP_KEY)
+    }
+
+    /// How long the seat of a player without a connection is kept.
+    pub fn seat_kept_ms(&self) -> u64 {
+        let long = self.value(LONG_GRACE_KEY).filter(|_| self.grace_ms == u32::MAX);
+        long.and_then(|ms| ms.parse().ok()).unwrap_or(self.grace_ms.into())
+    }
+
+    /// Whether a seat outlives its player's session: the match sleeps, and has a grace period of over five minutes.
+    pub fn has_lasting_seats(&self) -> bool {
+        self.grace_ms > 300_000 && self.sleep_after_ms().is_some()
+    }
+
     /// How far watchers and replays stay behind the running match.
     pub fn watch_delay_ms(&self) -> u64 {
         self.millis(WATCH_DELAY_KEY).map_or(0, u64::from)
@@ -199,7 +222,8 @@ impl Manifest {
         if self.max_spectators > 0 {
             parts.push(format!("{} spectators", self.max_spectators));
         }
-        parts.push(format!("{} s of grace", f64::from(self.grace_ms) / 1_000.0));
+        parts.push(format!("{} s of grace", self.seat_kept_ms() as f64 / 1_000.0));
+        parts.extend((self.sleep_after_ms()).map(|ms| format!("sleeps after {} s", f64::from(ms) / 1_000.0)));
         parts.push(format!("durability {}", self.durability.as_str()));
         parts.push(if self.quick_play { "quick play" } else { "no quick play" }.to_owned());
         parts.push(if self.listed { "listed" } else { "not listed" }.to_owned());
@@ -242,9 +266,14 @@ impl Manifest {
             self.max_spectators <= SEATS_MAX,
             format!("max-spectators {} must be 0 to {SEATS_MAX}", self.max_spectators),
         );
+        let (sleep, grace_ms) = (self.value(SLEEP_KEY).unwrap_or("0"), self.seat_kept_ms());
         require(
-            self.grace_ms <= GRACE_MS_MAX,
-            format!("grace-ms {} must be 0 to {GRACE_MS_MAX} (a day)", self.grace_ms),
+            sleep.parse::<u32>().is_ok(),
+            format!("{SLEEP_KEY} {sleep:?} must be 0 to {} (49 days)", u32::MAX),
+        );
+        require(
+            grace_ms <= self.sleep_after_ms().map_or(GRACE_MS_MAX.into(), |_| LONG_GRACE_MS_MAX),
+            format!("grace-ms {grace_ms} must be 0 to {GRACE_MS_MAX} (a day), or up to a year with {SLEEP_KEY}"),
         );
         let delay = self.value(WATCH_DELAY_KEY).unwrap_or("0");
         require(

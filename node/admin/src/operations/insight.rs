@@ -41,7 +41,7 @@ impl Operator {
     }
 
     pub(super) async fn sample(&self, target: &str, time: Duration) -> Result<MatchProfile, Refusal> {
-        let row = self.row(target).await?;
+        let row = self.woken_row(target).await?;
         if !row.status.is_live() {
             let message = "the match is over; one that has failed has a recording, which can be exported and profiled";
             return Err(Refusal::new(ErrorCode::MatchClosed, message).with("status", row.status.as_str()));

@@ -53,11 +53,13 @@ impl Operator {
         Ok(row)
     }
 
-    /// A match that stays parked can only be ended.
+    /// A match that stays parked or cannot be woken can only be ended.
     pub(super) async fn order_parked(&self, row: &MatchRow, order: &PeerRequest) -> Result<(), Refusal> {
         if let PeerRequest::End { .. } = order {
             let ended = self.parts.matches.end_parked(row, FinalStatus::Ended, None).await;
             if ended.map_err(|error| unavailable(&error))? {
+                // The leader does not watch zones that sleep.
+                self.announce(&row.module);
                 return Ok(());
             }
         }

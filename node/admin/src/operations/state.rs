@@ -24,12 +24,25 @@ impl Operator {
         }
         let (owner, id) = (&row.configuration.owner.name, row.id);
         let unavailable = |message: String| Refusal::new(ErrorCode::Unavailable, message);
-        match self
-            .parts
-            .peers
-            .ask(owner, &PeerRequest::State { target: id }, ASK_WITHIN)
-            .await?
-        {
+        let answer = match row.is_sleeping() {
+            true => PeerAnswer::State(
+                self.parts
+                    .matches
+                    .part_of_sleeper(&row)
+                    .await?
+                    .state()
+                    .map(|state| HeldState {
+                        snapshot: state.snapshot().into(),
+                        step_bytes: vec![0; state.sizes().len()],
+                    }),
+            ),
+            false => {
+                (self.parts.peers)
+                    .ask(owner, &PeerRequest::State { target: id }, ASK_WITHIN)
+                    .await?
+            }
+        };
+        match answer {
             PeerAnswer::State(Some(held)) => {
                 let viewed = tokio::task::spawn_blocking(move || view(id, &held, request)).await;
                 viewed.map_err(|_| unavailable("the node is stopping".into()))?

@@ -50,13 +50,17 @@ pub(super) fn saved_view(saved: Saved) -> SavedView {
 
 /// A match whose owner could not be asked, as its row describes it.
 pub(super) fn view_of_row(row: MatchRow) -> MatchView {
-    let status = if row.is_parked() { "parked" } else { row.status.as_str() };
+    let (status, owner) = match row.configuration.owner.name.to_string() {
+        _ if row.is_sleeping() => ("sleeping", String::new()),
+        owner if row.is_parked() => ("parked", owner),
+        owner => (row.status.as_str(), owner),
+    };
     MatchView {
         id: row.id,
         module: row.module,
         digest: row.digest,
         name: row.name,
-        owner: row.configuration.owner.name.to_string(),
+        owner,
         backup: row.configuration.backup.map(|backup| backup.name.to_string()),
         epoch: row.configuration.epoch,
         status: status.into(),
@@ -71,6 +75,8 @@ pub(super) fn view_of_row(row: MatchRow) -> MatchView {
         trouble: Vec::new(),
         usage: None,
         waits: None,
+        awake: None,
+        sleep: None,
         record: None,
         saved: None,
         version: None,
@@ -107,6 +113,8 @@ pub(super) fn view_of_peer(view: peer::MatchView) -> MatchView {
         trouble: view.trouble,
         usage: view.usage,
         waits: view.waits,
+        awake: view.awake,
+        sleep: None,
         record: None,
         saved: None,
         version: view.version,

@@ -79,6 +79,24 @@ pub trait Operations: Send + Sync + 'static {
         target: &str,
         request: UpgradeRequest,
     ) -> impl Future<Output = Result<Upgraded, Refusal>> + Send;
+    /// Puts a match to sleep at once.
+    fn sleep_match(
+        &self,
+        _target: &str,
+        _request: view::SleepRequest,
+    ) -> impl Future<Output = Result<(), Refusal>> + Send {
+        async { Err(not_served().await.0) }
+    }
+    fn wake_match(&self, _target: &str) -> impl Future<Output = Result<(), Refusal>> + Send {
+        async { Err(not_served().await.0) }
+    }
+    /// Has the matches of a module that sleep now upgraded when they wake.
+    fn upgrade_sleeping(
+        &self,
+        _request: view::UpgradeSleepingRequest,
+    ) -> impl Future<Output = Result<view::UpgradingSleeping, Refusal>> + Send {
+        async { Err(not_served().await.0) }
+    }
     /// Creates a match, also of a module that clients may not create.
     fn create_match(
         &self,

@@ -152,9 +152,13 @@ async fn show<O: Operations>(State(node): Node<O>, id: Id) -> Answer<PlayerView>
     });
     let matches = matches.into_iter().map(|row| LiveMatchView {
         id: row.id,
+        owner: if row.is_sleeping() {
+            String::new()
+        } else {
+            row.configuration.owner.name.to_string()
+        },
         module: row.module,
         name: row.name,
-        owner: row.configuration.owner.name.to_string(),
         created_at: row.created_at_ms,
     });
     Ok(Json(PlayerView {

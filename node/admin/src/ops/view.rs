@@ -26,6 +26,9 @@ pub struct ClusterView {
     #[serde(default)]
     pub players: u64,
     pub nodes: Vec<NodeView>,
+    /// Absent if no match sleeps or is parked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resting: Option<RestingView>,
     /// The state of the answering node, which shows how far its view can be trusted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub local: Option<LocalView>,
@@ -261,7 +264,7 @@ pub struct MatchView {
     pub owner: String,
     pub backup: Option<String>,
     pub epoch: u64,
-    /// `starting`, `running`, `parked`, `ended`, `failed` or `lost`.
+    /// `starting`, `running`, `parked`, `sleeping`, `ended`, `failed` or `lost`.
     pub status: String,
     /// The number of seated players.
     pub players: u32,
@@ -294,6 +297,12 @@ pub struct MatchView {
     /// `backup` while that is replaced, `owner` if its nodes are silent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits: Option<String>,
+    /// What keeps a running match awake, if its module sleeps.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub awake: Option<String>,
+    /// Only of a match that sleeps. Its `owner` is empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sleep: Option<SleepView>,
     /// The record of an ended match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub record: Option<RecordView>,
@@ -312,6 +321,55 @@ pub struct MatchView {
     /// Its whole recording, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recorded: Option<RecordedView>,
+}
+
+/// The sleep of a match. Times are Unix milliseconds.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct SleepView {
+    pub since: u64,
+    /// When it wakes by itself: for a timer, or the end of a grace period.
+    pub wakes_at: Option<u64>,
+    /// The version to which it is upgraded when it wakes.
+    pub upgrades_to: Option<Digest>,
+    /// Why it did not wake at the last try.
+    pub trouble: Option<String>,
+}
+
+/// The matches of the cluster that have no owner.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RestingView {
+    pub parked: u64,
+    pub sleeping: u64,
+    /// How many of those that sleep did not wake at the last try.
+    pub unwakeable: u64,
+}
+
+/// `POST /v1/matches/{target}/sleep`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SleepRequest {
+    /// The match wakes as if it had slept for so much longer, up to a year. For trying timers out.
+    #[serde(default)]
+    pub skip_ms: u64,
+}
+
+/// Has the matches of a module that sleep now upgraded when they wake.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UpgradeSleepingRequest {
+    pub module: String,
+    /// The version that they are to run.
+    pub to: Digest,
+    /// Without a trial on a copy, and without a rollback if a match fails afterwards.
+    #[serde(default)]
+    pub force: bool,
+}
+
+/// The response to an [`UpgradeSleepingRequest`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct UpgradingSleeping {
+    /// How many of them have another version.
+    pub matches: u64,
 }
 
 /// The recording of a match from its start.
@@ -427,6 +485,19 @@ pub struct PageRequest {
     pub cursor: Option<String>,
     pub limit: Option<u32>,
     pub module: Option<String>,
+    /// Which matches that sleep are listed. By default all of them, beside the others.
+    pub sleeping: Option<Sleeping>,
+}
+
+/// Which sleeping matches a list has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Sleeping {
+    None,
+    /// No others.
+    Only,
+    /// Only those that did not wake at the last try.
+    Unwakeable,
 }
 
 /// `GET /v1/modules`.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::StatusCode;
-use rookery_cluster::peers::Peers;
 use rookery_protocol::client::JsonText;
 use rookery_protocol::error::ErrorCode;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
@@ -20,7 +19,7 @@ const SIGNAL_WITHIN: Duration = Duration::from_secs(10);
 /// An endpoint that asks for a longer wait gets this one.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(6 * 3_600);
 
-pub(super) async fn attempt(backend: &Arc<Backend>, peers: &Peers, job: &JobRow) -> Outcome {
+pub(super) async fn attempt(backend: &Arc<Backend>, job: &JobRow) -> Outcome {
     match &job.target {
         JobTarget::Function { name } => call(backend, job, name).await,
         JobTarget::Webhook { endpoint, event, path } => {
@@ -35,7 +34,7 @@ pub(super) async fn attempt(backend: &Arc<Backend>, peers: &Peers, job: &JobRow)
             };
             send(backend, webhook).await
         }
-        JobTarget::Signal { target } => signal(backend, peers, job, target).await,
+        JobTarget::Signal { target } => signal(backend, job, target).await,
     }
 }
 
@@ -89,7 +88,7 @@ async fn send(backend: &Backend, webhook: Webhook<'_>) -> Outcome {
     }
 }
 
-async fn signal(backend: &Backend, peers: &Peers, job: &JobRow, target: &str) -> Outcome {
+async fn signal(backend: &Backend, job: &JobRow, target: &str) -> Outcome {
     let row = match backend.context.store().get_match(target).await {
         Ok(Some(row)) => row,
         Ok(None) => return Outcome::Doubted("no match has this id, and no live match this name".into()),
@@ -107,7 +106,7 @@ async fn signal(backend: &Backend, peers: &Peers, job: &JobRow, target: &str) ->
     }
     let (target, data) = (row.id, job.data.clone());
     let request = PeerRequest::Signal { target, data };
-    let refusal = match peers.ask(&row.configuration.owner.name, &request, SIGNAL_WITHIN).await {
+    let refusal = match backend.matches.ask_awake(row, &request, SIGNAL_WITHIN).await {
         Ok(PeerAnswer::Done) => return Outcome::Done,
         Ok(PeerAnswer::Refused(refusal)) | Err(refusal) => refusal,
         Ok(_) => return Outcome::Again("the match is not with its owner now".into()),

@@ -9,7 +9,6 @@ use rookery_base::backoff;
 use rookery_base::metrics::JobOutcome;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::member::LocalMember;
-use rookery_cluster::peers::Peers;
 use rookery_config::{Config, EndpointEvent};
 use rookery_store::{
     EndListener, JobLane, JobRow, JobTarget, JobVerdict, Pulse, Sign, Store, StoreError, webhook_lane,
@@ -33,7 +32,6 @@ const SWEPT_AT_ONCE: u32 = 1_000;
 struct Driver {
     backend: Arc<Backend>,
     member: Arc<LocalMember>,
-    peers: Peers,
     runner: Runner,
     attempts: JoinSet<(JobRow, Outcome)>,
     /// When the lanes were read, unless this node knows of a change since.
@@ -41,12 +39,11 @@ struct Driver {
 }
 
 /// Runs jobs on this node until it stops.
-pub fn start(backend: &Arc<Backend>, member: &Arc<LocalMember>, peers: &Peers) {
+pub fn start(backend: &Arc<Backend>, member: &Arc<LocalMember>) {
     let context = &backend.context;
     let driver = Driver {
         backend: Arc::clone(backend),
         member: Arc::clone(member),
-        peers: peers.clone(),
         runner: Runner::new(rules(context.config())),
         attempts: JoinSet::new(),
         lanes: None,
@@ -164,10 +161,10 @@ impl Driver {
     }
 
     fn begin(&mut self, job: JobRow) {
-        let (backend, peers) = (Arc::clone(&self.backend), self.peers.clone());
+        let backend = Arc::clone(&self.backend);
         self.backend.context.metrics().jobs_running.inc();
         self.attempts.spawn(async move {
-            let outcome = AssertUnwindSafe(attempt(&backend, &peers, &job)).catch_unwind().await;
+            let outcome = AssertUnwindSafe(attempt(&backend, &job)).catch_unwind().await;
             let outcome = outcome.unwrap_or_else(|_| Outcome::Again("the node has panicked in it".into()));
             (job, outcome)
         });

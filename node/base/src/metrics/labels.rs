@@ -1,7 +1,7 @@
 //! The closed sets of label values. No label contains an id or text of a user.
 
 pub(super) const MEMBER_STATES: &[&str] = &["joining", "ready", "draining", "leaving", "suspect", "dead"];
-pub(super) const ZONE_STATES: &[&str] = &["running", "moving", "missing"];
+pub(super) const ZONE_STATES: &[&str] = &["running", "moving", "sleeping", "missing"];
 pub(super) const DIRECTIONS: &[&str; 2] = &["in", "out"];
 pub(super) const PROBES: &[&str] = &["direct", "indirect"];
 pub(super) const LOOKUP_ANSWERS: &[&str] = &["hit", "miss"];
@@ -150,6 +150,11 @@ labels! {
 labels! {
     /// What became of a match whose node stopped.
     pub ParkingOutcome { Parked = "parked", NotParked = "not_parked", Resumed = "resumed", Expired = "expired", }
+}
+
+labels! {
+    /// How a match fell asleep, or what came of waking it.
+    pub SleepOutcome { Saved = "saved", Imaged = "imaged", Woken = "woken", NotWoken = "not_woken", }
 }
 
 labels! {

@@ -29,7 +29,7 @@ pub(super) struct Upgrade {
     /// The version: its digest, the beginning of that, or the version in its manifest. The newest one when it is not given.
     #[arg(long, value_name = "DIGEST")]
     to: Option<String>,
-    /// Upgrade all live matches, in stages of 1, 10, 100 and so on, and stop at failures.
+    /// Upgrade all live matches, in stages of 1, 10, 100 and so on, and stop at failures. Those that sleep are upgraded when they wake.
     #[arg(long)]
     all: bool,
     /// With --all: only the matches of this module.
@@ -48,7 +48,7 @@ pub(super) struct Upgrade {
     ops: OpsOptions,
 }
 
-fn read_time(text: &str) -> Result<Duration, String> {
+pub(super) fn read_time(text: &str) -> Result<Duration, String> {
     parse_duration(text)
 }
 

@@ -105,6 +105,7 @@ pub(super) const CLASSES: &[(&str, Class)] = &[
     ("limits.matches_per_session", MayDiffer),
     ("limits.channels_per_session", MayDiffer),
     ("limits.created_per_player", MayDiffer),
+    ("limits.sleeping_per_player", MayDiffer),
     ("limits.matches", MayDiffer),
     ("limits.memory", MayDiffer),
     ("limits.storage_value", MayDiffer),

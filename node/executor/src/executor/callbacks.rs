@@ -95,6 +95,9 @@ pub trait Callbacks: Send + Sync + 'static {
     /// The match keeps failing after an upgrade. It rests until it is rolled back, or told to
     /// [stay](super::Executor::stay).
     fn roll_back(&self, _match_id: MatchId) {}
+    /// The match may [fall asleep](super::Executor::fall_asleep). It says so again if it does not.
+    fn drowsy(&self, _match_id: MatchId) {}
+
     /// The module could not be instantiated.
     fn not_created(&self, match_id: MatchId, module: &str, failure: &Failure);
     /// A call of the match logic was cut off.

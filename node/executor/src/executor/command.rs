@@ -16,6 +16,7 @@ use super::worker::owned::Parcel;
 use crate::primary::OwnerInput;
 use crate::rollback::{Rollback, RollbackPlan};
 use crate::room::{Absence, CapturedRoom, HandedRoom, WorldRules};
+use crate::room::{Awake, Bedtime, Sleeper};
 use crate::trial::Portable;
 use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::event::{EndReason, Entry};
@@ -321,6 +322,26 @@ pub(super) enum ParkingCommand {
     End { reason: &'static str },
     /// Release a match that was parked. One that has expired gets only these inputs and its last call.
     Release { inputs: Vec<UpBody>, is_expired: bool },
+    /// Freeze the match and answer with what it stores while it sleeps, or with what keeps it awake.
+    Sleep {
+        bedtime: Bedtime,
+        reply: oneshot::Sender<Result<Box<FrozenSleeper>, Awake>>,
+    },
+    /// Drop a match that the store has as sleeping.
+    Asleep { epoch: u64 },
+    /// Release a match that has slept. It waits for this long for its upgrade.
+    Wake { upgrade_within: Duration },
+    /// It need not wait any longer.
+    Proceed,
+}
+
+/// A match that is frozen until it is known whether it sleeps.
+#[derive(Debug)]
+pub struct FrozenSleeper {
+    pub epoch: u64,
+    pub backup: Option<NodeLife>,
+    pub module: Module,
+    pub sleeper: Sleeper,
 }
 
 /// A match that was taken from its thread to be parked.

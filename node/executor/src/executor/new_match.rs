@@ -3,11 +3,14 @@
 use bytes::Bytes;
 use rookery_base::metrics::ModuleMetrics;
 use rookery_protocol::NodeLife;
+use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::HandedStream;
+use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::{HostPart, StartRecord};
 use rookery_runtime::wasm::{Image, Module};
 
 use crate::room::{Rebuilt, Resumption, RoomConfig};
+use crate::room::{Room, RoomEffect, SleeperContent};
 
 /// A match to be created.
 pub struct NewMatch {
@@ -34,6 +37,43 @@ pub enum Origin {
         /// The previous owner, if it keeps a copy and the row names it as the backup.
         backup: Option<NodeLife>,
     },
+    /// From sleep.
+    Woken(Box<WokenRoom>),
+}
+
+/// The room of a match that has slept. It is made away from the match's thread, whose other matches would have to wait for `load`.
+pub struct WokenRoom {
+    pub(super) room: Room,
+    pub(super) effects: Vec<RoomEffect>,
+}
+
+impl WokenRoom {
+    /// Takes milliseconds. `part` has the time at which the match wakes.
+    ///
+    /// # Errors
+    /// `unavailable` if the node has no room. Otherwise the match does not continue from this.
+    pub fn new(module: &Module, content: SleeperContent, part: HostPart, config: RoomConfig) -> Result<Self, Refusal> {
+        let game = match &content {
+            SleeperContent::State(_) => Match::restore(module, part),
+            SleeperContent::Image(image) => Match::from_base(module, part, Some(Image::clone(image))),
+        };
+        let game = game.map_err(|failure| match failure.is_system_error {
+            true => Refusal::new(
+                ErrorCode::Unavailable,
+                "the node has no memory or mappings left for the match",
+            ),
+            false => {
+                Refusal::new(ErrorCode::ModuleInvalid, "the match could not be created").with("reason", failure.message)
+            }
+        })?;
+        let (now_ms, version, mut effects) = (game.part().now_ms(), config.version.to_string(), Vec::new());
+        let mut room = Room::new(game, config);
+        match content {
+            SleeperContent::State(state) => room.load(now_ms, Resumption::Moved, version, state, &mut effects)?,
+            SleeperContent::Image(_) => room.resume_from_image(),
+        }
+        Ok(Self { room, effects })
+    }
 }
 
 /// A saved state, decoded.
@@ -53,6 +93,7 @@ impl Origin {
             Self::Saved(restored) => restored.part.start(),
             Self::Image { part, .. } => part.start(),
             Self::Copy { rebuilt, .. } => rebuilt.part().start(),
+            Self::Woken(woken) => woken.room.game().part().start(),
         }
     }
 }

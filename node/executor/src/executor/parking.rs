@@ -1,13 +1,15 @@
-//! The requests by which a node parks the matches of its threads, and resumes parked ones.
+//! The requests by which a node parks the matches of its threads or puts them to sleep, and continues such matches.
 
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use rookery_protocol::MatchId;
 use rookery_protocol::peer::UpBody;
 use tokio::sync::mpsc;
 
 use super::Executor;
-use super::command::{ControlCommand, EachMatch, ParkingCommand, SuspendedMatch};
+use super::command::{ControlCommand, EachMatch, FrozenSleeper, ParkingCommand, SuspendedMatch};
+use crate::room::{Awake, Bedtime};
 
 impl Executor {
     /// Has all matches keep the seats of absent players for a while, also those that arrive later.
@@ -40,6 +42,31 @@ impl Executor {
     pub async fn end_by_stop(&self, match_id: MatchId, reason: &'static str) {
         self.control(match_id, ControlCommand::Parking(ParkingCommand::End { reason }));
         self.listed(match_id).await;
+    }
+
+    /// Freezes a match that may sleep, until [`Executor::asleep`] or [`Executor::thaw`]. None if it is not here, or is frozen already.
+    pub async fn fall_asleep(&self, match_id: MatchId, bedtime: Bedtime) -> Option<Result<Box<FrozenSleeper>, Awake>> {
+        self.ask(match_id, |reply| {
+            ControlCommand::Parking(ParkingCommand::Sleep { bedtime, reply })
+        })
+        .await
+    }
+
+    /// Drops a match that has fallen asleep under this epoch.
+    pub fn asleep(&self, match_id: MatchId, epoch: u64) {
+        self.control(match_id, ControlCommand::Parking(ParkingCommand::Asleep { epoch }));
+    }
+
+    /// Releases a match that has slept. It takes no event for `upgrade_within`, or until [`Executor::proceed`].
+    pub fn release_woken(&self, match_id: MatchId, upgrade_within: Duration) {
+        self.control(
+            match_id,
+            ControlCommand::Parking(ParkingCommand::Wake { upgrade_within }),
+        );
+    }
+
+    pub fn proceed(&self, match_id: MatchId) {
+        self.control(match_id, ControlCommand::Parking(ParkingCommand::Proceed));
     }
 
     /// Releases a match that was parked with these inputs. One that has expired ends before its next timer or tick.

@@ -29,6 +29,7 @@ impl Executor {
                     target,
                     module: listing.module,
                     quick_label,
+                    label: listing.label,
                     hold,
                 })
             }));

@@ -35,6 +35,10 @@ pub struct Listing {
     pub module: String,
     /// None for private and unlisted matches.
     pub listed: Option<ListedMatch>,
+    /// For its own players; none of a zone.
+    pub label: Option<Vec<(String, String)>>,
+    /// Its seats outlive their players' sessions.
+    pub keeps_seats: bool,
     pub digest: Digest,
     pub quick: bool,
     pub is_zone: bool,

@@ -515,6 +515,7 @@ impl Worker {
                 RoomEffect::Trouble(trouble) => self.callbacks.trouble(match_id, owned.room.module(), &trouble),
                 RoomEffect::Keep(taken) => self.callbacks.keep_recording(match_id, *taken),
                 RoomEffect::RollBack => self.callbacks.roll_back(match_id),
+                RoomEffect::Drowsy => self.callbacks.drowsy(match_id),
                 RoomEffect::Failure(failure) => self.callbacks.call_failed(match_id, owned.room.module(), &failure),
             }
         }

@@ -72,6 +72,12 @@ impl Audience {
         (watchers.broadcast).flush((part.start().match_id, epoch), roster, send);
     }
 
+    pub(super) fn has_watchers(&self) -> bool {
+        self.0
+            .as_ref()
+            .is_some_and(|watchers| watchers.broadcast.watchers() > 0)
+    }
+
     pub(super) fn due_ms(&self, game: &Match) -> Option<u64> {
         let watchers = self.0.as_ref()?;
         let telling_ms = watchers.untold(game).map(|_| watchers.quiet_until_ms);

@@ -20,6 +20,8 @@ pub struct ZoneRules {
     pub is_consistent: bool,
     /// Only for a zone on demand.
     pub empty_after_ms: Option<u64>,
+    /// Its pattern has no `empty_after`, so it sleeps instead of ending if its module does.
+    pub may_stay_empty: bool,
 }
 
 /// The settings of all worlds, as they hold for the zones of this node.
@@ -47,6 +49,7 @@ impl WorldRules {
         let empty_after = world.pattern_of(zone).map(|(_, pattern)| pattern.empty_after);
         Some(ZoneRules {
             is_consistent: world.consistent && !self.has_older_member,
+            may_stay_empty: empty_after == Some(None),
             empty_after_ms: empty_after
                 .map(|after| after.map_or(self.empty_after_ms, |after| after.as_millis() as u64)),
         })
@@ -63,6 +66,8 @@ pub struct RoomConfig {
     pub backups: BackupRule,
     /// The match ends when no player has been seated, present or away, for this long; none for zones that should always run.
     pub empty_after_ms: Option<u64>,
+    /// That does not hold if its module sleeps.
+    pub may_stay_empty: bool,
     /// The most that a manifest may ask for in place of that.
     pub empty_max_ms: u64,
     pub spectators_max: u32,
@@ -105,6 +110,7 @@ impl RoomConfig {
             generation: 1,
             backups: BackupRule::NotWanted,
             empty_after_ms: None,
+            may_stay_empty: false,
             empty_max_ms: 0,
             spectators_max: u32::MAX,
             password: None,

@@ -67,6 +67,8 @@ pub enum RoomEffect {
     Keep(Box<MatchCapture>),
     /// The version that the match was upgraded to keeps failing. The match rests until it is rolled back or stays.
     RollBack,
+    /// The match may fall asleep. It says so again, with growing pauses, until it does.
+    Drowsy,
 }
 
 impl RoomEffect {

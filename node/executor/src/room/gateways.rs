@@ -38,6 +38,7 @@ impl Room {
         if self.life.is_over() && !matches!(up.body, UpBody::Watch(_)) {
             return self.up_after_the_end(now_ms, from, &up, out);
         }
+        self.drowsiness.requested(now_ms);
         let number = up.stream;
         match up.body {
             UpBody::Join(request) => self.join(now_ms, from, number, *request, out),

@@ -25,6 +25,7 @@ const SEATS_HELD_MS: u64 = 30_000;
 /// The deadlines of one match.
 #[derive(Debug)]
 pub(super) struct Grace {
+    grace_ms: u64,
     /// No grace period ends before this time.
     held_until_ms: u64,
     /// Seats that no gateway has reclaimed by then are marked away: their gateways are gone, or have forgotten them.
@@ -38,9 +39,10 @@ pub(super) struct Grace {
 impl Grace {
     pub(super) fn new(game: &Match, config: &RoomConfig) -> Self {
         Self {
+            grace_ms: game.module().manifest().seat_kept_ms(),
             held_until_ms: 0,
             reclaim_by_ms: None,
-            empty_since_ms: Some(game.part().now_ms()),
+            empty_since_ms: (game.part().nap()).map_or(Some(game.part().now_ms()), |nap| nap.empty_since_ms),
             empty_after_ms: empty_after_ms(game, config),
         }
     }
@@ -55,6 +57,7 @@ impl Grace {
 
     /// Follows the manifest of another version.
     pub(super) fn follow(&mut self, game: &Match, config: &RoomConfig) {
+        self.grace_ms = game.module().manifest().seat_kept_ms();
         self.empty_after_ms = empty_after_ms(game, config);
     }
 
@@ -112,7 +115,7 @@ impl Grace {
         if now_ms < self.held_until_ms {
             return None;
         }
-        part.first_away_seat(now_ms.saturating_sub(part.start().grace_ms.into()))
+        part.first_away_seat(now_ms.checked_sub(self.grace_ms)?)
     }
 
     /// Returns true once, when the time to reclaim seats is over.
@@ -125,18 +128,26 @@ impl Grace {
         Some(self.empty_since_ms? + self.empty_after_ms?).filter(|_| !part.is_finishing())
     }
 
+    pub(super) fn empty_since_ms(&self) -> Option<u64> {
+        self.empty_since_ms
+    }
+
+    /// When the first grace period ends, or the match because it is empty.
+    pub(super) fn ends_ms(&self, part: &HostPart) -> Option<u64> {
+        let lapse_ms = |since_ms: u64| (since_ms + self.grace_ms).max(self.held_until_ms);
+        let lapse_ms = part.first_away_since_ms().map(lapse_ms);
+        lapse_ms.into_iter().chain(self.empty_until_ms(part)).min()
+    }
+
     pub(super) fn due_ms(&self, part: &HostPart) -> Option<u64> {
-        let lapse_ms = |since_ms: u64| (since_ms + u64::from(part.start().grace_ms)).max(self.held_until_ms);
-        let due = [
-            part.first_away_since_ms().map(lapse_ms),
-            self.empty_until_ms(part),
-            self.reclaim_by_ms,
-        ];
-        due.into_iter().flatten().min()
+        self.ends_ms(part).into_iter().chain(self.reclaim_by_ms).min()
     }
 }
 
 fn empty_after_ms(game: &Match, config: &RoomConfig) -> Option<u64> {
+    if config.may_stay_empty && game.module().manifest().sleep_after_ms().is_some() {
+        return None;
+    }
     let asked_ms = game.module().manifest().empty_ms().map_or(0, u64::from);
     Some(config.empty_after_ms?.max(asked_ms.min(config.empty_max_ms)))
 }

@@ -198,6 +198,11 @@ impl Ledger {
         self.under_way.as_ref().map(|under_way| under_way.since_ms)
     }
 
+    /// Whether nothing waits for the store, and the store has all places as they are.
+    pub(super) fn is_settled(&self, part: &rookery_runtime::matches::part::HostPart) -> bool {
+        self.under_way.is_none() && self.held.is_empty() && self.places.is_settled(part)
+    }
+
     /// Whether outputs wait.
     pub(super) fn is_holding(&self) -> bool {
         !self.held.is_empty()

@@ -64,6 +64,8 @@ pub enum Absence {
     TooManyZones,
     /// The target is a zone on demand that did not start.
     NotStarted,
+    /// The target sleeps, and cannot be woken.
+    NotWoken,
 }
 
 /// What has become of a message.
@@ -84,6 +86,7 @@ impl Absence {
             Self::NoPost => Fate::Failed("unavailable"),
             Self::TooManyZones => Fate::Refused(Some("there are too many such zones".into())),
             Self::NotStarted => Fate::Refused(Some("the zone did not start".into())),
+            Self::NotWoken => Fate::Refused(Some("it sleeps and cannot be woken".into())),
         }
     }
 }

@@ -122,6 +122,7 @@ impl Room {
         if is_lossy {
             return;
         }
+        self.drowsiness.requested(now_ms);
         out.push(RoomEffect::Receipt {
             to: from.clone(),
             receipt: mail::receipt_for(self.game.part(), sender, self.life.end().is_some(), self.config.epoch),

@@ -218,14 +218,13 @@ impl Room {
             self.catch_up(now_ms, index, last, out);
         }
         self.run_follow_ups(now_ms, out);
-        let reason = reason.into();
-        self.apply(
-            now_ms,
-            Event::Signal {
-                topic: Topic::MatchResumed { reason },
+        let topic = match self.game.part().nap() {
+            Some(nap) => Topic::MatchWoken {
+                slept_ms: now_ms.saturating_sub(nap.since_ms),
             },
-            out,
-        );
+            None => Topic::MatchResumed { reason: reason.into() },
+        };
+        self.apply(now_ms, Event::Signal { topic }, out);
         self.run_follow_ups(now_ms, out);
     }
 
@@ -245,6 +244,28 @@ impl Room {
         self.release(now_ms, out);
         for input in inputs {
             self.parked_input(now_ms, input, out);
+        }
+    }
+
+    /// Continues a match that has slept, in place of [`Room::release`]. For `upgrade_within` it takes nothing else, unless it is told to
+    /// [`proceed`](Room::proceed).
+    pub(crate) fn wake_up(&mut self, now_ms: u64, upgrade_within: Duration, out: &mut Vec<RoomEffect>) {
+        self.drowsiness.woken(now_ms);
+        // The store has all that has happened so far.
+        self.saving
+            .postpone_until(now_ms + self.config.save_every_ms.unwrap_or_default());
+        self.release(now_ms, out);
+        // An upgrade would wait for these answers.
+        if !self.game.part().outbox().values().any(Effect::is_awaited) {
+            self.throttle(now_ms, upgrade_within);
+        }
+    }
+
+    /// The upgrade of a match that has woken is done, or refused.
+    pub(crate) fn proceed(&mut self, now_ms: u64) {
+        self.drowsiness.requested(now_ms);
+        if !self.upgrade_watch.has_failed() {
+            self.throttled_until_ms = self.throttled_until_ms.min(now_ms);
         }
     }
 
@@ -308,12 +329,13 @@ impl Room {
         self.config.version = module.manifest().version.as_str().into();
         self.copying.mark_changed();
         let before = std::mem::replace(&mut self.head, head_of(&self.game, &self.config));
-        if self.head.synced != before.synced {
+        if (self.head.synced, self.head.keeps_seats) != (before.synced, before.keeps_seats) {
             self.streams.iter_mut().for_each(Stream::renew_head);
         }
         self.blame = Blame::default();
         self.admissions.renew_holds();
         self.grace.follow(&self.game, &self.config);
+        self.drowsiness.follow(&self.game, &self.config);
         self.inputs.follow(&self.game, &mut self.streams);
         self.audience.follow(&self.game);
         Ok(())

@@ -230,6 +230,13 @@ impl Saving {
         self.repeats.save_began(part);
     }
 
+    /// No save begins before this time.
+    pub(super) fn postpone_until(&mut self, at_ms: u64) {
+        if let Some(schedule) = &mut self.schedule {
+            schedule.postpone_until(at_ms);
+        }
+    }
+
     /// The current save has ended.
     pub(super) fn ended(&mut self, written: bool) {
         if let Some(schedule) = &mut self.schedule {

@@ -16,6 +16,9 @@ use super::saving::{self, SaveCall, SaveHealth};
 use super::{Room, RoomEffect};
 use crate::stream::Stream;
 
+/// How long a save waits for a match that is falling asleep.
+const SLEEPS_WITHIN_MS: u64 = 20;
+
 impl Room {
     /// When [`Room::wake`] must be called, if no event comes before.
     pub fn next_wake_ms(&self) -> Option<u64> {
@@ -65,6 +68,7 @@ impl Room {
             self.zone_due_ms(),
             self.upgrade_watch.due_ms(),
             self.audience.due_ms(&self.game),
+            self.drowsiness.due_ms(),
         ];
         due.into_iter().flatten().min()
     }
@@ -121,6 +125,10 @@ impl Room {
             self.external_event(now_ms, Event::Signal { topic }, out);
         }
         self.play_due(now_ms, &has_time, out);
+        if self.look_for_sleep(now_ms, out) {
+            // It is about to be saved anyway.
+            self.saving.postpone_until(now_ms + SLEEPS_WITHIN_MS);
+        }
         let event_no = self.game.part().event_no();
         if self.life.is_running()
             && !self.is_busy()
@@ -255,7 +263,7 @@ impl Room {
         true
     }
 
-    fn call_save(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> SaveCall {
+    pub(super) fn call_save(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> SaveCall {
         let (before, cut_cost, began) = (out.len(), self.counts.cut_cost, thread_cpu_time());
         self.apply(now_ms, Event::Save, out);
         let took = thread_cpu_time().saturating_sub(began);

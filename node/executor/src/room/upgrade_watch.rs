@@ -142,6 +142,12 @@ impl UpgradeWatch {
         Some(format!("it could not return to {from} after its upgrade: {why}"))
     }
 
+    /// Whether the match is watched, and a call has failed meanwhile.
+    pub(super) fn has_failures(&self) -> bool {
+        let watch = self.0.as_ref().and_then(|upgraded| upgraded.watch.as_ref());
+        watch.is_some_and(|watch| watch.failures > 0)
+    }
+
     /// Whether the match waits for its rollback.
     pub(super) fn has_failed(&self) -> bool {
         let watch = self.0.as_ref().and_then(|upgraded| upgraded.watch.as_ref());

@@ -54,6 +54,11 @@ pub(super) struct Zone {
 }
 
 impl Zone {
+    /// Whether no write is under way or due, but that of the journal.
+    pub(super) fn is_settled(&self, part: &rookery_runtime::matches::part::HostPart) -> bool {
+        !self.is_given_up && self.ledger.is_settled(part)
+    }
+
     fn may_address(&self) -> bool {
         let mut players = self.unaddressed.iter().filter_map(|(player, _)| *player);
         !self.unaddressed.is_empty() && !players.any(|player| self.ledger.places.is_arriving(player))
@@ -75,6 +80,7 @@ impl Room {
     /// Takes the effects of a step out that must wait for the store, and adds those that have waited long enough. Every step's effects
     /// pass here.
     pub fn hold(&mut self, now_ms: u64, effects: &mut Vec<RoomEffect>) {
+        self.note_company(now_ms);
         if self.mail.has_mail(self.game.part()) {
             self.waiting.watch(now_ms);
         }
@@ -118,7 +124,7 @@ impl Room {
 
     /// Follows the settings of the zone's world.
     pub fn follow_world(&mut self, now_ms: u64, rules: ZoneRules, out: &mut Vec<RoomEffect>) {
-        self.config.empty_after_ms = rules.empty_after_ms;
+        (self.config.empty_after_ms, self.config.may_stay_empty) = (rules.empty_after_ms, rules.may_stay_empty);
         self.grace.follow(&self.game, &self.config);
         let may_become = self.life.is_running() && !self.has_older_copy() && self.game.history().is_some();
         if rules.is_consistent && may_become && !self.game.part().is_consistent() {
@@ -133,7 +139,8 @@ impl Room {
 
     /// Whether [`Room::follow_world`] has anything to do.
     pub(crate) fn differs_from(&self, rules: ZoneRules) -> bool {
-        rules.empty_after_ms != self.config.empty_after_ms || rules.is_consistent && !self.game.part().is_consistent()
+        (rules.empty_after_ms, rules.may_stay_empty) != (self.config.empty_after_ms, self.config.may_stay_empty)
+            || rules.is_consistent && !self.game.part().is_consistent()
     }
 
     /// Has the zone's places written anew, and its base.

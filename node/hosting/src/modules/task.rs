@@ -27,10 +27,10 @@ const LOOK_EVERY: Duration = Duration::from_secs(60);
 /// Modules that a starting node compiles side by side. No match runs yet, and scripts wait for the one that compiles their engine.
 const IN_USE_AT_ONCE: usize = 4;
 
-/// Compiles the modules of the cluster's live matches, the most used first, so that this node can be given any of them at once. `progress`
+/// Compiles the modules of the cluster's matches that are awake, the most used first, so that this node can be given any of them at once. `progress`
 /// gets how many are done, and of how many. A module that cannot be used here is passed over.
 pub async fn compile_in_use(modules: &Modules, mut progress: impl FnMut(usize, usize)) {
-    let live = retry::until_answered(|| modules.inner.store.module_matches(), |_| {}).await;
+    let live = retry::until_answered(|| modules.inner.store.awake_module_matches(), |_| {}).await;
     let mut live: Vec<(Digest, u64)> = live.unwrap_or_default().into_iter().collect();
     live.sort_by_key(|(_, matches)| std::cmp::Reverse(*matches));
     live.truncate(super::COMPILED_MAX / 2);

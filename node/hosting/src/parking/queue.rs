@@ -63,7 +63,7 @@ impl Queue {
                 break;
             };
             let Some(entry) = self.waiting.get(&id) else { continue };
-            match taker_of(entry, takers).filter(|name| *name != local) {
+            match taker_of(entry.id, &entry.region, takers).filter(|name| *name != local) {
                 None => {
                     bytes += entry.bytes;
                     batch.own.push(id);
@@ -78,11 +78,11 @@ impl Queue {
 }
 
 /// Rendezvous hashing, within the match's region if that has a node.
-fn taker_of<'a>(entry: &ParkedEntry, takers: &'a [Taker]) -> Option<&'a NodeName> {
+pub(super) fn taker_of<'a>(id: MatchId, region: &Option<String>, takers: &'a [Taker]) -> Option<&'a NodeName> {
     let rank = |taker: &&Taker| {
         let mut hasher = DefaultHasher::new();
-        (entry.id, &taker.name).hash(&mut hasher);
-        (taker.region == entry.region, hasher.finish())
+        (id, &taker.name).hash(&mut hasher);
+        (taker.region == *region, hasher.finish())
     };
     takers.iter().max_by_key(rank).map(|taker| &taker.name)
 }

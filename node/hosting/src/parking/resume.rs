@@ -15,9 +15,9 @@ use rookery_config::MatchesSection;
 use rookery_executor::room::PARKED_TOO_LONG;
 use rookery_gossip::MemberState;
 use rookery_ownership::row::Swap;
-use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{self, PeerRequest, UpBody};
+use rookery_protocol::{MatchId, NodeLife};
 use rookery_runtime::wasm::Module;
 use rookery_store::{Cas, Configuration, FinalStatus, Finish, MatchRow, ParkedEntry, ParkedImage, Sign, StoreError};
 use tokio::task::JoinSet;
@@ -28,6 +28,7 @@ use super::queue::{BATCHES_MAX, Queue, Taker};
 use super::shortfall;
 use crate::matches::Matches;
 use crate::modules::Purpose;
+use crate::under_way::Mark;
 
 /// How often the list is read while matches are parked.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -126,7 +127,7 @@ impl Matches {
     }
 }
 
-fn may_resume(matches: &Matches) -> bool {
+pub(super) fn may_resume(matches: &Matches) -> bool {
     matches.member.is_ready() && matches.fence.is_open() && !matches.member.draining().is_ordered()
 }
 
@@ -163,10 +164,17 @@ async fn discard(matches: &Matches, void: &[ParkedEntry]) {
 }
 
 fn takers(matches: &Matches) -> Vec<Taker> {
+    takers_among(matches, |member| {
+        matches!(member.state, MemberState::Joining | MemberState::Ready)
+    })
+}
+
+/// Those of these members that have room.
+pub(super) fn takers_among(matches: &Matches, is_able: impl Fn(&rookery_gossip::Member) -> bool) -> Vec<Taker> {
     let members = matches.context.cluster().members().borrow().clone();
-    let able = members.iter().filter(|member| {
-        matches!(member.state, MemberState::Joining | MemberState::Ready) && !member.facts.contains_key(facts::FULL)
-    });
+    let able = members
+        .iter()
+        .filter(|member| is_able(member) && !member.facts.contains_key(facts::FULL));
     able.filter_map(|member| {
         Some(Taker {
             name: member.peer.node.as_str().parse().ok()?,
@@ -222,7 +230,7 @@ async fn resume_share(matches: &Arc<Matches>, mut queue: Queue, takes_all: bool)
 /// A parked match that this node is about to claim.
 struct Claim {
     id: MatchId,
-    swap: Swap<rookery_protocol::NodeLife>,
+    swap: Swap<NodeLife>,
     parked: ParkedImage,
     module: Module,
     rebuilt_at: Instant,
@@ -245,25 +253,54 @@ async fn resume_batch(matches: Arc<Matches>, ids: Vec<MatchId>, is_stalled: bool
         tracing::warn!(%refusal, "matches stay parked");
     }
     let claims = Vec::from_iter(prepared.into_iter().flatten());
-    let ids = Vec::from_iter(claims.iter().map(|claim| claim.id));
-    // Before the check, so that a node that stops either leaves the matches parked or waits for them.
-    let _marks = Vec::from_iter(ids.iter().map(|id| matches.under_way.mark(*id)));
-    let rows = if !claims.is_empty() && may_resume(&matches) {
-        let swaps = Vec::from_iter(claims.iter().map(|claim| (claim.id, &claim.swap)));
-        retry::until_answered(|| store.swap_and_read(&swaps, &ids), |_| {}).await
-    } else {
-        Ok(Default::default())
+    let swaps = Vec::from_iter(claims.iter().map(|claim| (claim.id, &claim.swap)));
+    let (mut rows, _marks) = claim(&matches, &swaps).await?;
+    let releases = claims
+        .into_iter()
+        .filter_map(|claim| Some((rows.remove(&claim.id)?, claim)));
+    let matches = &matches;
+    let releases = releases.map(|(row, claim)| async move { release(matches, &row, claim).await });
+    Ok(join_all(Vec::from_iter(releases)).await.len())
+}
+
+/// The swap by which this node takes a match that has no owner, and the row after it.
+pub(super) fn takeover_of(matches: &Matches, row: &MatchRow) -> (Swap<NodeLife>, MatchRow) {
+    let to = Configuration {
+        epoch: row.configuration.epoch + 1,
+        owner: matches.context.local().clone(),
+        backup: None,
     };
-    let mut releases = Vec::new();
-    for claim in claims {
-        let row = rows.as_ref().ok().and_then(|rows| rows.get(&claim.id));
-        match row.filter(|row| row.status.is_live() && row.configuration == claim.swap.to) {
-            Some(row) => releases.push(release(&matches, row, claim)),
-            None => matches.executor.drop_match(claim.id, claim.swap.to.epoch),
+    let ours = MatchRow {
+        configuration: to.clone(),
+        ..row.clone()
+    };
+    let from = row.configuration.clone();
+    (Swap { from, to }, ours)
+}
+
+/// Claims matches that wait on this node's threads, and drops those that it does not get. Returns the rows of the others, and marks
+/// that are to be held until those are released.
+pub(super) async fn claim(
+    matches: &Matches,
+    swaps: &[(MatchId, &Swap<NodeLife>)],
+) -> Result<(BTreeMap<MatchId, MatchRow>, Vec<Mark>), StoreError> {
+    let ids = Vec::from_iter(swaps.iter().map(|(id, _)| *id));
+    // Before the check, so that a node that stops either leaves the matches as they are or waits for them.
+    let marks = Vec::from_iter(ids.iter().map(|id| matches.under_way.mark(*id)));
+    let mut rows = if !swaps.is_empty() && may_resume(matches) {
+        retry::until_answered(|| matches.context.store().swap_and_read(swaps, &ids), |_| {}).await
+    } else {
+        Ok(BTreeMap::new())
+    };
+    let mut ours = BTreeMap::new();
+    for (id, swap) in swaps {
+        let row = rows.as_mut().ok().and_then(|rows| rows.remove(id));
+        match row.filter(|row| row.status.is_live() && row.configuration == swap.to) {
+            Some(row) => _ = ours.insert(*id, row),
+            None => matches.executor.drop_match(*id, swap.to.epoch),
         }
     }
-    let count = join_all(releases).await.len();
-    rows.map(|_| count)
+    rows.map(|_| (ours, marks))
 }
 
 /// # Errors
@@ -274,23 +311,14 @@ async fn prepare(
     parked: ParkedImage,
     is_stalled: bool,
 ) -> Result<Claim, Refusal> {
-    let (row, from) = (&parked.row, parked.row.configuration.clone());
-    let to = Configuration {
-        epoch: from.epoch + 1,
-        owner: matches.context.local().clone(),
-        backup: None,
-    };
-    let ours = MatchRow {
-        configuration: to.clone(),
-        ..row.clone()
-    };
+    let (row, (swap, ours)) = (&parked.row, takeover_of(matches, &parked.row));
     let refusal = match module {
         Ok(module) => match put_on_thread(matches, &ours, module.clone(), &parked).await {
             Err(no_room) if no_room.code == ErrorCode::Unavailable => no_room,
             rebuilt => {
                 return Ok(Claim {
                     id: row.id,
-                    swap: Swap { from, to },
+                    swap,
                     parked,
                     module,
                     rebuilt_at: Instant::now(),

@@ -17,6 +17,8 @@ pub enum ZoneStatus {
     Running,
     /// It is being moved to another node. Its players notice a short pause.
     Moving,
+    /// It is woken when somebody needs it.
+    Sleeping,
     /// It runs on no node.
     Missing,
 }
@@ -26,6 +28,7 @@ impl ZoneStatus {
         match self {
             Self::Running => "running",
             Self::Moving => "moving",
+            Self::Sleeping => "sleeping",
             Self::Missing => "missing",
         }
     }
@@ -49,6 +52,8 @@ pub struct Facts {
     pub owners: BTreeMap<NodeLife, OwnerReport>,
     /// Modules that are not published, each with the message about that.
     pub unpublished: BTreeMap<String, String>,
+    /// Zones that may have been falling asleep or waking when their owners were asked.
+    pub drowsy: BTreeSet<String>,
     pub moving: BTreeSet<String>,
     /// Zones that do not start, each with the reason.
     pub failures: BTreeMap<String, String>,
@@ -81,7 +86,7 @@ impl ZoneOverview {
 }
 
 impl WorldOverview {
-    /// Whether all its zones run.
+    /// Whether all its zones run or sleep.
     pub fn is_online(&self) -> bool {
         self.zones.iter().all(|zone| zone.state != ZoneStatus::Missing)
     }
@@ -136,14 +141,16 @@ pub fn assemble(worlds: &BTreeMap<String, World>, facts: &Facts) -> Vec<WorldOve
                         OwnerReport::Gone | OwnerReport::NoAnswer => None,
                     });
                     let why = why_missing(&name, &wanted.module, row.as_ref(), owner, here.is_some(), facts);
-                    let state =
-                        if row.is_some() && facts.moving.contains(&name) && !matches!(owner, Some(OwnerReport::Gone)) {
-                            ZoneStatus::Moving
-                        } else if why.is_some() {
-                            ZoneStatus::Missing
-                        } else {
-                            ZoneStatus::Running
-                        };
+                    let state = if row.as_ref().is_some_and(ZoneRow::is_sleeping) {
+                        ZoneStatus::Sleeping
+                    } else if row.is_some() && facts.moving.contains(&name) && !matches!(owner, Some(OwnerReport::Gone))
+                    {
+                        ZoneStatus::Moving
+                    } else if why.is_some() {
+                        ZoneStatus::Missing
+                    } else {
+                        ZoneStatus::Running
+                    };
                     ZoneOverview {
                         zone: zone.clone(),
                         row,
@@ -179,7 +186,7 @@ fn why_missing(
     let node = &row.owner.name;
     match (row.status, owner) {
         (_, Some(OwnerReport::Gone)) => Some(format!("its node {node} is gone, and it waits for another one")),
-        (MatchStatus::Running, Some(OwnerReport::Answered(_))) if !is_here => {
+        (MatchStatus::Running, Some(OwnerReport::Answered(_))) if !is_here && !facts.drowsy.contains(name) => {
             Some(format!("it is about to run on {node}"))
         }
         (MatchStatus::Running, Some(OwnerReport::Answered(_) | OwnerReport::NoAnswer) | None) => None,

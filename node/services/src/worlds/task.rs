@@ -25,6 +25,9 @@ const OBSERVE_EVERY: Duration = Duration::from_secs(1);
 /// How long the rows of the zones count as unchanged while the pulse shows their mark. Two changes can cancel out in it.
 const UNCHANGED_FOR_MS: u64 = 30_000;
 
+/// The same while all zones sleep. The mark then misses only a zone that is ended without waking.
+const ASLEEP_FOR_MS: u64 = 600_000;
+
 /// Outcomes of orders that wait to be processed. There are never more orders under way.
 const OUTCOMES_MAX: usize = super::placement::PLACED_AT_ONCE + super::placement::MOVED_AT_ONCE;
 
@@ -35,6 +38,9 @@ const FACT: &str = "worlds";
 struct Rows {
     by_name: BTreeMap<String, ZoneRow>,
     read_ms: u64,
+    sleeping: usize,
+    /// All zones have rows, and sleep.
+    are_all_asleep: bool,
 }
 
 /// Runs until the node stops.
@@ -49,6 +55,7 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
     let mut led = false;
     let mut differing = Vec::new();
     let mut rows = None;
+    let mut owned_mark = None;
     let mut changes = worlds.context.watch_game_settings();
     let mut settings = worlds.wanted().settings;
     warn_of_strangers(&settings);
@@ -66,7 +73,7 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
                 continue;
             }
             () = worlds.wake.notified() => rows = None,
-            is_unchanged = next_round(&worlds, &settings, rows.as_ref()) => rows = rows.filter(|_| is_unchanged),
+            is_unchanged = next_round(&worlds, &settings, rows.as_ref(), &mut owned_mark) => rows = rows.filter(|_| is_unchanged),
         }
         if settings
             .worlds
@@ -88,10 +95,18 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
             continue;
         }
         led = true;
+        if rows.as_ref().is_some_and(|rows| rows.are_all_asleep) {
+            continue;
+        }
         let Some(situation) = situation(&worlds, &settings, &mut rows).await else {
             continue;
         };
-        count(&worlds, &situation, &placement);
+        count(
+            &worlds,
+            &situation,
+            &placement,
+            rows.as_ref().map_or(0, |rows| rows.sleeping),
+        );
         let mut orders = Vec::new();
         placement.step(boot_ms(), Input::Observed(situation), &mut orders);
         publish(&worlds, &placement);
@@ -108,7 +123,13 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
 }
 
 /// Waits for the next round, and returns whether these rows are still those of the store. Without worlds there are no rounds.
-async fn next_round(worlds: &Worlds, settings: &GameSettings, rows: Option<&Rows>) -> bool {
+/// `owned_mark` is the last mark of [`Sign::OwnedZones`].
+async fn next_round(
+    worlds: &Worlds,
+    settings: &GameSettings,
+    rows: Option<&Rows>,
+    owned_mark: &mut Option<u64>,
+) -> bool {
     if settings.worlds.is_empty() {
         return std::future::pending().await;
     }
@@ -116,6 +137,19 @@ async fn next_round(worlds: &Worlds, settings: &GameSettings, rows: Option<&Rows
         tokio::time::sleep(OBSERVE_EVERY).await;
         return false;
     };
+    if rows.sleeping > 0 {
+        let pulse = worlds.context.store().pulse(Sign::OwnedZones, OBSERVE_EVERY).await;
+        let (mark, for_ms) = (
+            pulse.map(|pulse| pulse.mark),
+            if rows.are_all_asleep {
+                ASLEEP_FOR_MS
+            } else {
+                UNCHANGED_FOR_MS
+            },
+        );
+        return std::mem::replace(owned_mark, mark) == mark && mark.is_some() && boot_ms() < rows.read_ms + for_ms;
+    }
+    *owned_mark = None;
     let sign = Sign::Zones(overview::names(&settings.worlds));
     let pulse = worlds.context.store().pulse(sign, OBSERVE_EVERY).await;
     let mark: u64 = rows.by_name.values().map(ZoneRow::mark).sum();
@@ -125,25 +159,40 @@ async fn next_round(worlds: &Worlds, settings: &GameSettings, rows: Option<&Rows
 /// Reads the state that placement decides by, and the rows unless they are known; none when the store does not answer.
 async fn situation(worlds: &Arc<Worlds>, settings: &GameSettings, known: &mut Option<Rows>) -> Option<Situation> {
     let context = &worlds.context;
+    let wanted: usize = settings
+        .worlds
+        .values()
+        .map(|world| world.standing_zones().count())
+        .sum();
     if known.is_none() {
         let read = worlds.rows(settings).await;
         let by_name = read
             .inspect_err(|refusal| tracing::debug!(%refusal, "zones wait"))
             .ok()?;
-        let read_ms = boot_ms();
-        *known = Some(Rows { by_name, read_ms });
+        let sleeping = by_name.values().filter(|row| row.is_sleeping()).count();
+        *known = Some(Rows {
+            by_name,
+            read_ms: boot_ms(),
+            sleeping,
+            are_all_asleep: sleeping > 0 && sleeping == wanted,
+        });
     }
-    let rows = known.as_ref()?.by_name.clone();
-    let running = rows.values().filter(|row| row.status == MatchStatus::Running);
-    let unready = match running.count() == overview::names(&settings.worlds).len() {
+    let known = &known.as_ref()?.by_name;
+    // A zone that sleeps needs neither a place nor a move.
+    let awake = known.iter().filter(|(_, row)| !row.is_sleeping());
+    let rows = BTreeMap::from_iter(awake.map(|(name, row)| (name.clone(), row.clone())));
+    let running = known.values().filter(|row| row.status == MatchStatus::Running);
+    let unready = match running.count() == wanted {
         true => BTreeMap::new(),
         false => unready(worlds, settings).await,
     };
     let mut zones = BTreeMap::new();
     for (world, rules) in &settings.worlds {
         for (zone, wanted) in rules.standing_zones() {
-            let why_not = unready.get(&wanted.module).cloned();
-            zones.insert(overview::name(world, zone), WantedZone { why_not });
+            let (name, why_not) = (overview::name(world, zone), unready.get(&wanted.module).cloned());
+            if !known.get(&name).is_some_and(ZoneRow::is_sleeping) {
+                zones.insert(name, WantedZone { why_not });
+            }
         }
     }
     let members = context.cluster().members().borrow().clone();
@@ -311,8 +360,8 @@ fn publish(worlds: &Worlds, placement: &Placement) {
 }
 
 /// Counts the zones of all worlds by state. Only the leader does, so that the sum over all nodes is right.
-fn count(worlds: &Worlds, situation: &Situation, placement: &Placement) {
-    let mut counts: BTreeMap<&'static str, u64> = BTreeMap::new();
+fn count(worlds: &Worlds, situation: &Situation, placement: &Placement, sleeping: usize) {
+    let mut counts = BTreeMap::from([(overview::ZoneStatus::Sleeping.as_str(), sleeping as u64)]);
     for zone in situation.zones.keys() {
         let runs = situation.rows.get(zone).is_some_and(|row| {
             let owner = situation.nodes.get(&row.owner.name);

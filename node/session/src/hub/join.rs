@@ -51,7 +51,7 @@ impl Hub {
             let Err(request) = self.join_known(match_id, request) else {
                 return Ok(());
             };
-            let row = match self.matches().locate(match_id, None).await {
+            let row = match self.matches().look_up(match_id, None).await {
                 Ok(Located::Known(owner)) => {
                     self.join_at(match_id, route_to(owner), request);
                     return Ok(());
@@ -60,7 +60,7 @@ impl Hub {
                 Ok(Located::Nowhere) => None,
                 Err(error) => return Err(unavailable(&error)),
             };
-            return self.join_row(row, request);
+            return self.join_row(row, request).await;
         }
         if request.reply.is_none()
             && let Some(found) = self.parts.directory.whois(match_id).await
@@ -92,7 +92,7 @@ impl Hub {
         if let Some(row) = row.as_ref().filter(|row| row.status.is_live()) {
             request.session.remember_name(match_id, row.id);
         }
-        self.join_row(row, request)
+        self.join_row(row, request).await
     }
 
     /// Reads the match of this name. If no live match has the name, the text may be a room code as a person typed it.
@@ -105,10 +105,11 @@ impl Hub {
         }
     }
 
-    fn join_row(self: &Arc<Self>, row: Option<MatchRow>, request: SeatRequest<Session>) -> Result<(), Refusal> {
+    async fn join_row(self: &Arc<Self>, row: Option<MatchRow>, request: SeatRequest<Session>) -> Result<(), Refusal> {
         let Some(row) = row else {
             return Err(Refusal::new(ErrorCode::MatchNotFound, "there is no such match"));
         };
+        let row = self.matches().wake(row).await?;
         if !row.status.is_live() {
             return Err(over(row.status, &row.outcome.unwrap_or_default()));
         }

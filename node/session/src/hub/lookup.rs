@@ -128,7 +128,7 @@ impl Hub {
                         // The owner that was found may have answered already that it does not have the match.
                         let is_unresolved = |link: &SharedLink| {
                             let link = link.lock();
-                            !link.is_over() && matches!(link.route(), Route::Locating { .. })
+                            !link.is_over() && !link.is_idle() && matches!(link.route(), Route::Locating { .. })
                         };
                         if self.link(match_id).is_some_and(|link| is_unresolved(&link)) {
                             self.locate(match_id);
@@ -205,7 +205,9 @@ impl Hub {
                 MatchStatus::Lost => return link.lock().end_without_owner(&Over::Lost),
                 MatchStatus::Starting => {}
                 // It may stay parked for hours, so the next look queues behind those of other matches.
-                MatchStatus::Running if row.is_parked() => return link.lock().parked(row.configuration.epoch),
+                MatchStatus::Running if row.is_parked() || row.is_sleeping() => {
+                    return link.lock().parked(row.configuration.epoch);
+                }
                 MatchStatus::Running => {
                     let (is_leased, incarnation) = (row.is_leased(), row.incarnation);
                     let Configuration { epoch, owner, backup } = row.configuration;
@@ -242,14 +244,14 @@ impl Hub {
     }
 
     /// Looks once for a match that is not where its link had it. Returns the link, the last epoch that it knew, and
-    /// what was found. Returns none if the link is gone or the match is over.
+    /// what was found. Returns none if the link is gone or idle, or the match is over.
     async fn locate_for_link(&self, match_id: MatchId) -> Result<Option<(SharedLink, u64, Located)>, StoreError> {
         let Some(link) = self.link(match_id) else {
             return Ok(None);
         };
         let (newest, is_over) = {
             let link = link.lock();
-            (link.route().epoch(), link.is_over())
+            (link.route().epoch(), link.is_over() || link.is_idle())
         };
         if is_over {
             return Ok(None);
@@ -278,6 +280,7 @@ impl Hub {
                 tick_hz: manifest.tick_hz,
                 synced: module.schema().is_some(),
                 public: false,
+                keeps_seats: manifest.has_lasting_seats(),
             };
             link.lock().describe(head);
         }

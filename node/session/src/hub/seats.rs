@@ -99,7 +99,7 @@ impl Hub {
     /// The matches in which a player has been, and may still be.
     async fn rows_with(&self, survey: &SeatSurvey, player: PlayerId) -> Result<Vec<MatchRow>, StoreError> {
         let store = self.context().store();
-        let mut rows = store.live_matches_with(player).await?;
+        let mut rows = store.awake_matches_with(player).await?;
         let recent = survey
             .recent
             .iter()
@@ -114,11 +114,11 @@ impl Hub {
     /// Asks the owner of a match, or the next one if there will be one.
     async fn seat_in(&self, mut row: MatchRow, player: PlayerId) -> Option<FoundSeat> {
         let is_member = |node| self.member().is_member(&node);
-        while row.status.is_live() {
+        while row.status.is_live() && !row.is_sleeping() {
             let owner = &row.configuration.owner;
             if row.is_parked() {
                 // A parked match that is asked for resumes before the others.
-                self.matches().locate(row.id, None).await.ok()?;
+                self.matches().look_up(row.id, None).await.ok()?;
             } else if is_member(owner.clone()) {
                 // This answer shows that the match runs there, so the next one has it.
                 if let Some(standing) = self.standing_at(&owner.name, row.id, player).await {

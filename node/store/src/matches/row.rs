@@ -79,6 +79,9 @@ pub type Configuration = rookery_ownership::row::Configuration<NodeLife>;
 /// The owner's generation in the row of a parked match. No life of a node has it.
 pub(crate) const PARKED_GENERATION: u64 = 0;
 
+/// The owner's name in the row of a sleeping match, with the same generation. Statements and triggers spell it out.
+pub(crate) const SLEEPING_OWNER: &str = "_asleep_";
+
 /// A match's row.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct MatchRow {
@@ -153,7 +156,12 @@ impl MatchRow {
 
     /// Whether the match waits in the store for any node to resume it. Its owner's name is that of the node that parked it.
     pub fn is_parked(&self) -> bool {
-        self.status.is_live() && self.configuration.owner.generation == PARKED_GENERATION
+        self.status.is_live() && self.configuration.owner.generation == PARKED_GENERATION && !self.is_sleeping()
+    }
+
+    /// Whether the match waits in the store until something needs it.
+    pub fn is_sleeping(&self) -> bool {
+        self.status.is_live() && is_nobody(&self.configuration.owner)
     }
 
     /// Whether the match should have a backup.
@@ -165,4 +173,9 @@ impl MatchRow {
     pub fn is_saved(&self) -> bool {
         self.kind == MatchKind::Zone || self.durability == Durability::Stored
     }
+}
+
+/// Whether this is the owner of the matches that sleep.
+pub(crate) fn is_nobody(owner: &NodeLife) -> bool {
+    owner.generation == PARKED_GENERATION && owner.name.as_str() == SLEEPING_OWNER
 }

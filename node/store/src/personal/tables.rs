@@ -153,6 +153,7 @@ pub const TABLES: &[Table] = &[
     ]),
 
     // Matches.
+    table("sleepers", None, &[Step::Account(crate::sleepers::ROUSE)]),
     table("match_players", Some(&PLAYED), &[Step::Matches {
         find: Sql::both("select match_id as id from match_players where player = $1 limit 200"),
         release: in_list!("delete from match_players where match_id", "and player = $2"),
@@ -224,6 +225,7 @@ pub const TABLES: &[Table] = &[
     impersonal("release_state"),
     impersonal("releases"),
     impersonal("schedules"),
+    impersonal("sleeper_upgrades"),
     impersonal("seen_since"),
 ];
 

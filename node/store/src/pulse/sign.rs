@@ -18,6 +18,10 @@ pub enum Sign {
     Running,
     /// 1 if any match may be parked.
     Parked,
+    /// A millisecond after the next sleeping match is due.
+    Alarm,
+    /// Changes when a zone falls asleep, wakes, begins or ends. Its cost follows those that are awake.
+    OwnedZones,
     /// When a token was last revoked, or a player banned, unbanned or erased.
     Access,
     /// When a player's name was last changed.
@@ -51,6 +55,8 @@ impl Sign {
             Self::Leases => (0, "no_mark"),
             Self::Starting => (1, "starting"),
             Self::Parked => (8192, "parked"),
+            Self::Alarm => (32768, "alarm"),
+            Self::OwnedZones => (65536, "owned_zones"),
             Self::Access => (2, "access"),
             Self::Renames => (2048, "renames"),
             Self::Acme => (4096, "acme"),

@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use rookery_admin::ops::view::UpgradeSleepingRequest;
 use rookery_admin::ops::view::{MatchPage, MatchView, Published, UpgradeRequest, Upgraded};
 use rookery_protocol::Digest;
 use rookery_runtime::wasm::Report;
@@ -18,6 +19,12 @@ pub(super) fn release(
     let Published {
         name, version, digest, ..
     } = client.publish(component, None)?;
+    let (module, to, force) = (name.clone(), digest, false);
+    let sleeping =
+        match client.upgrade_sleeping("/v1/sleeping/upgrade", &UpgradeSleepingRequest { module, to, force })? {
+            0 => String::new(),
+            count => format!("; {count} sleep, and are upgraded when they wake"),
+        };
     let mut upgraded = 0;
     for game_match in matches_of(client, &name)?.iter().filter(|found| found.digest != digest) {
         let path = format!("/v1/matches/{}/upgrade", game_match.id);
@@ -36,7 +43,7 @@ pub(super) fn release(
     let took_ms = began.elapsed().as_millis();
     tell(
         format!(
-            "{name} {version} {} is live; {upgraded} matches upgraded in {took_ms} ms",
+            "{name} {version} {} is live; {upgraded} matches upgraded in {took_ms} ms{sleeping}",
             short(digest)
         ),
         false,
@@ -55,11 +62,14 @@ pub(super) fn with_short_digest(report: &Report) -> String {
         .replace(&report.digest.to_string(), &short(report.digest))
 }
 
-/// All live matches of a module.
+/// All matches of a module that are awake.
 pub(super) fn matches_of(client: &OpsClient, module: &str) -> anyhow::Result<Vec<MatchView>> {
     let (mut matches, mut after) = (Vec::new(), String::new());
     loop {
-        let page: MatchPage = client.get(&format!("/v1/matches?limit=100&module={}{after}", segment(module)))?;
+        let page: MatchPage = client.get(&format!(
+            "/v1/matches?limit=100&sleeping=none&module={}{after}",
+            segment(module)
+        ))?;
         matches.extend(page.matches);
         match page.cursor {
             Some(cursor) => after = format!("&cursor={}", segment(&cursor)),

@@ -193,6 +193,14 @@ fn requests() -> Vec<(&'static str, Envelope)> {
             with(Some(8), Request::MatchLeave { target: "m".into() }),
         ),
         (
+            r#"{"type":"match.detach","id":8,"match":"m"}"#,
+            with(Some(8), Request::MatchDetach { target: "m".into() }),
+        ),
+        (
+            r#"{"type":"match.mine","id":8,"module":"chess","limit":20,"cursor":"c"}"#,
+            with(Some(8), Request::MatchMine { module: Some("chess".into()), limit: Some(20), cursor: Some("c".into()) }),
+        ),
+        (
             r#"{"type":"match.send","match":"m","data":{"x":[1,"\u00e9"]}}"#,
             with(
                 None,
@@ -404,7 +412,10 @@ fn as_raw(mut envelope: Envelope) -> Envelope {
         Request::MatchJoin { ctx, .. } => raw(ctx),
         Request::MatchSend { data, .. } | Request::Function(FunctionRequest::Call { data, .. }) => raw(data),
         Request::SessionOpen(_) | Request::SessionPing { .. } | Request::SessionClose => {}
-        Request::MatchList { .. } | Request::MatchLeave { .. } => {}
+        Request::MatchList { .. }
+        | Request::MatchLeave { .. }
+        | Request::MatchMine { .. }
+        | Request::MatchDetach { .. } => {}
         Request::Storage(StorageRequest::Put { value, .. }) => raw(value),
         Request::World(WorldRequest::Enter { ctx, .. }) => raw(ctx),
         Request::Queue(_) | Request::Party(_) | Request::Channel(_) | Request::Presence(_) => {}

@@ -235,6 +235,20 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
             }),
         ),
         ("match_left", Some(9), ServerMessage::MatchLeft { target }),
+        ("match_detached", Some(9), ServerMessage::MatchDetached { target }),
+        (
+            "match_mine_listed",
+            Some(6),
+            ServerMessage::MatchMineListed {
+                matches: vec![crate::client::OwnMatch {
+                    target,
+                    module: "chess".into(),
+                    label: vec![("turn".into(), "ana".into())],
+                    status: "sleeping".into(),
+                }],
+                cursor: Some(target.to_string()),
+            },
+        ),
         (
             "match_applied",
             Some(10),

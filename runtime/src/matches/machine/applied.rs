@@ -11,6 +11,7 @@ use crate::matches::effect::{Effect, EffectId};
 use crate::matches::event::{EndReason, Event, Outcome, Record};
 use crate::matches::journal::{Checksum, JournalError};
 use crate::matches::output::Output;
+use crate::matches::part::TimerNotes;
 use crate::wasm::Failure;
 use crate::wasm::host::LogLevel;
 
@@ -37,6 +38,8 @@ pub struct Applied {
     pub failure: Option<Failure>,
     /// Processor time of the guest's calls. Below a millisecond it is the time that has passed.
     pub cpu: Duration,
+    /// Only of `save`, whether or not it has failed.
+    pub timer_notes: TimerNotes,
     /// The failed call was that of a timer, and had set it again for this time.
     pub timer_again_ms: Option<u64>,
     /// The failed call had drawn random numbers, which the next call would get again.

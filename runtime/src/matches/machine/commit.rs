@@ -15,6 +15,9 @@ impl Match {
     pub(super) fn commit(&mut self, event: Event, call_result: CallResult, applied: &mut Applied) {
         let host = self.instance.state_mut();
         applied.clear();
+        if matches!(event, Event::Save) {
+            applied.timer_notes = std::mem::take(&mut host.call.timer_notes);
+        }
         let outcome = match call_result {
             CallResult::Done => Outcome::Applied,
             CallResult::Saved(state) => {

@@ -193,6 +193,7 @@ impl Match {
             CallMode::Live | CallMode::Replay => self.instance.save(),
             CallMode::Skip(kind) => Err(Failure::new(kind, "it was cut off when it was recorded")),
         };
+        self.host().note_timers();
         match saved {
             Ok(saved) => {
                 self.host().roll_back();
@@ -299,6 +300,7 @@ impl Match {
                 }
             }
             Topic::MatchEnding { .. } => return self.call_last(topic),
+            Topic::MatchWoken { .. } => self.host().part.nap = None,
             Topic::Operator { .. }
             | Topic::MatchResumed { .. }
             | Topic::ContentChanged { .. }
@@ -391,6 +393,10 @@ fn signal_text(topic: &Topic) -> (&'static str, String) {
             ("operator", format!("{{\"data\":{data}}}"))
         }
         Topic::MatchResumed { reason } => ("match.resumed", serde_json::json!({ "reason": reason }).to_string()),
+        Topic::MatchWoken { slept_ms } => (
+            "match.resumed",
+            format!(r#"{{"reason":"woken","slept_ms":{slept_ms}}}"#),
+        ),
         Topic::MatchEnding { reason } => ("match.ending", serde_json::json!({ "reason": reason }).to_string()),
         Topic::ContentChanged { collection, key } => (
             "content.changed",

@@ -14,6 +14,7 @@ use crate::matches::effect::Effect;
 use crate::matches::event::{Event, TrapKind};
 use crate::matches::output::{Audience, Body, PublishedValue};
 use crate::matches::part::Leaver;
+use crate::matches::part::TimerNotes;
 use crate::wasm::cpu_time::thread_cpu_time_at_most;
 use crate::wasm::trap::Failure;
 
@@ -35,6 +36,7 @@ pub(crate) struct Call {
     pub(crate) random_was: Xoshiro256PlusPlus,
     /// Whether random draws of this event were rolled back.
     pub(crate) has_undone_draws: bool,
+    pub(crate) timer_notes: TimerNotes,
     /// Why the host aborts the call.
     pub(crate) abort_reason: Option<Failure>,
     /// The first so many outputs come from the host itself. They remain if the guest's call is aborted.
@@ -92,6 +94,7 @@ impl Call {
             undo: Vec::new(),
             random_was: random,
             has_undone_draws: false,
+            timer_notes: TimerNotes::default(),
             abort_reason: None,
             host_outputs: 0,
             host_follow_ups: 0,

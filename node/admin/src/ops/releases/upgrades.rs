@@ -21,6 +21,7 @@ use crate::ops::matches::matches;
 use crate::ops::operations::Operations;
 use crate::ops::request::{Node, read};
 use crate::ops::view::{MatchPage, MatchView, PageRequest, RecordView, UpgradeRequest, Upgraded};
+use crate::ops::view::{SleepView, Sleeping, UpgradeSleepingRequest, UpgradingSleeping};
 
 pub(super) fn api<O: Operations>() -> Api<O> {
     let route = |method, path, summary| Route::new(method, path, Class::Release, summary);
@@ -51,11 +52,24 @@ pub(super) fn api<O: Operations>() -> Api<O> {
             .noting_answer(&["digest", "from"]),
             upgrade::<O>,
         )
+        .route(
+            route(
+                Method::POST,
+                "/v1/releases/sleeping/upgrade",
+                "Has sleeping matches upgraded to the release when they wake",
+            )
+            .body::<UpgradeSleepingRequest>()
+            .answer::<UpgradingSleeping>()
+            .noting(&["module", "to", "force"]),
+            upgrade_sleeping::<O>,
+        )
 }
 
 async fn list<O: Operations>(node: Node<O>, page: Result<Query<PageRequest>, QueryRejection>) -> Answer<MatchPage> {
     let modules = released(&*node.0)?;
-    let Json(mut page) = matches(node, page).await?;
+    // A deploy of 0.4.0 would wake each match that it is shown.
+    let sleeping = Some(Sleeping::None);
+    let Json(mut page) = matches(node, page.map(|Query(page)| Query(PageRequest { sleeping, ..page }))).await?;
     page.matches.retain(|view| modules.contains_key(&view.module));
     page.matches = page.matches.into_iter().map(bare).collect();
     Ok(Json(page))
@@ -79,6 +93,18 @@ async fn upgrade<O: Operations>(
         return Err(Refusal::new(ErrorCode::StorageConflict, message).into());
     }
     Ok(Json(node.upgrade_match(&id, request).await?))
+}
+
+async fn upgrade_sleeping<O: Operations>(
+    State(node): Node<O>,
+    body: Result<Bytes, BytesRejection>,
+) -> Answer<UpgradingSleeping> {
+    let request: UpgradeSleepingRequest = read(body)?;
+    if released(&*node)?.get(&request.module) != Some(&request.to) {
+        let message = "the active release does not have this version, and only its own can be upgraded to here";
+        return Err(Refusal::new(ErrorCode::StorageConflict, message).into());
+    }
+    Ok(Json(node.upgrade_sleeping(request).await?))
 }
 
 /// The modules of the active release.
@@ -112,6 +138,7 @@ fn bare(view: MatchView) -> MatchView {
         state_hash: None,
         label: BTreeMap::new(),
         trouble: Vec::new(),
+        sleep: view.sleep.map(|sleep| SleepView { trouble: None, ..sleep }),
         failures: view.failures.into_iter().map(without_input).collect(),
         record: view.record.map(|record| RecordView {
             name: None,

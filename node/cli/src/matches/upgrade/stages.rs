@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::bail;
+use rookery_admin::ops::view::UpgradeSleepingRequest;
 use rookery_admin::ops::view::{MatchView, ModuleView, ModulesView, UpgradeRequest, Upgraded};
 use rookery_protocol::peer::UpgradeState;
 use rookery_protocol::{Digest, ErrorCode, MatchId};
@@ -36,6 +37,7 @@ const WARNINGS_PRINTED_MAX: usize = 20;
 /// The options of a deploy: the defaults of `rookery match upgrade`, on the routes that the public port has too.
 const OF_RELEASES: Options = Options {
     route: "/v1/releases/matches",
+    sleeping_route: "/v1/releases/sleeping/upgrade",
     wait: Duration::from_secs(5),
     max_failures: 0,
     force: false,
@@ -43,6 +45,7 @@ const OF_RELEASES: Options = Options {
 
 struct Options {
     route: &'static str,
+    sleeping_route: &'static str,
     wait: Duration,
     max_failures: usize,
     force: bool,
@@ -62,6 +65,8 @@ pub(crate) struct Outcome {
     failed: Vec<Value>,
     ended: usize,
     left: usize,
+    /// How many are upgraded when they wake.
+    sleeping: u64,
     /// The matches that logged warnings during their upgrade.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warned: Vec<Value>,
@@ -80,6 +85,9 @@ impl fmt::Display for Outcome {
             f,
             "{upgraded} matches upgraded, {failed} failed, {ended} over before their turn, {left} left as they are"
         )?;
+        if self.sleeping > 0 {
+            write!(f, "; {} sleep, and are upgraded when they wake", self.sleeping)?;
+        }
         match self.warned.len() {
             0 => Ok(()),
             warned => write!(f, "; {warned} with warnings"),
@@ -112,6 +120,7 @@ pub(super) fn run(command: &Upgrade) -> anyhow::Result<ExitCode> {
     });
     let options = Options {
         route: MATCHES,
+        sleeping_route: "/v1/sleeping/upgrade",
         wait: command.wait,
         max_failures: command.max_failures,
         force: command.force,
@@ -155,13 +164,25 @@ fn roll_out(client: &OpsClient, options: Options, targets: impl Iterator<Item = 
         warned: Vec::new(),
         printed: BTreeSet::new(),
     };
-    let mut left = 0;
+    let (mut left, mut sleeping) = (0, 0);
     for target in targets {
-        let live = rollout.live(&target)?;
-        let mut behind: Vec<&MatchView> = live.iter().filter(|view| view.digest != target.digest).collect();
-        // The first stages risk the fewest players, but need some: a match without any shows little.
-        behind.sort_by_key(|view| (view.players == 0, view.players));
-        left += rollout.upgrade_module(&target, &behind)?;
+        let (mut asked, mut ordered) = (BTreeSet::new(), 0);
+        // Sleepers get the order once the others have shown the version to work. The second round is for those that woke before it.
+        for _ in 0..2 {
+            let live = rollout.live(&target)?;
+            let mut behind = Vec::from_iter(
+                live.iter()
+                    .filter(|view| view.digest != target.digest && asked.insert(view.id)),
+            );
+            // The first stages risk the fewest players, but need some: a match without any shows little.
+            behind.sort_by_key(|view| (view.players == 0, view.players));
+            left += rollout.upgrade_module(&target, &behind)?;
+            if rollout.has_stopped() {
+                break;
+            }
+            ordered = rollout.order_sleeping(&target)?;
+        }
+        sleeping += ordered;
     }
     let failed = rollout.failed.iter().map(|(id, why)| json!({"match": id, "why": why}));
     Ok(Outcome {
@@ -169,6 +190,7 @@ fn roll_out(client: &OpsClient, options: Options, targets: impl Iterator<Item = 
         failed: failed.collect(),
         ended: rollout.ended,
         left,
+        sleeping,
         warned: rollout.warned,
     })
 }
@@ -276,8 +298,26 @@ impl Rollout<'_> {
         ask()
     }
 
+    /// Returns how many matches are upgraded when they wake.
+    fn order_sleeping(&self, target: &Target) -> Result<u64, OpsError> {
+        let request = UpgradeSleepingRequest {
+            module: target.name.clone(),
+            to: target.digest,
+            force: self.options.force,
+        };
+        retried(|| self.client.upgrade_sleeping(self.options.sleeping_route, &request))
+    }
+
     fn live(&self, target: &Target) -> Result<Vec<MatchView>, OpsError> {
-        Ok(retried(|| fetch(self.client, self.options.route, Some(&target.name), usize::MAX))?.matches)
+        Ok(retried(|| {
+            fetch(
+                self.client,
+                self.options.route,
+                (Some(&target.name), Some("none")),
+                usize::MAX,
+            )
+        })?
+        .matches)
     }
 
     fn view(&self, id: MatchId) -> Result<MatchView, OpsError> {

@@ -390,7 +390,7 @@ impl Worker {
             }
             ControlCommand::View { reply } => {
                 let owned = slot.and_then(|slot| self.rooms[slot].as_mut());
-                let _ = reply.send(owned.map(|owned| owned.view()));
+                let _ = reply.send(owned.map(|owned| owned.view(self.clock)));
             }
             ControlCommand::State { reply } => {
                 if let Some(room) = slot.and_then(|slot| self.open_room(slot)) {
@@ -507,6 +507,13 @@ impl Worker {
                     owned.first_backup = backup.map(Box::new);
                 }
                 self.perform(slot, &mut effects);
+                return Ok(());
+            }
+            Origin::Woken(mut woken) => {
+                let now_ms = woken.room.game().part().now_ms();
+                let slot = self.add_new(woken.room, now_ms, metrics);
+                self.touch(slot);
+                self.perform(slot, &mut woken.effects);
                 return Ok(());
             }
             Origin::Start(start) => (HostPart::new(*start), None),

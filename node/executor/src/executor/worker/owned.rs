@@ -55,6 +55,8 @@ pub(super) struct Owned {
     pub(super) dirty: bool,
     /// How the match is shown in lists; none before the first flush.
     pub(super) listing: Option<Option<ListedMatch>>,
+    /// The label that its listing has.
+    label: Vec<(String, String)>,
     /// The seats for backfill that its listing has.
     backfill_seats: Option<u32>,
     /// Where its module is counted.
@@ -92,6 +94,7 @@ impl Owned {
             dirty: false,
             listing: None,
             backfill_seats: None,
+            label: Vec::new(),
             tally,
             is_leaving: false,
             away_until: None,
@@ -99,8 +102,10 @@ impl Owned {
     }
 
     /// The match as operators see it.
-    pub(super) fn view(&mut self) -> MatchView {
+    pub(super) fn view(&mut self, clock: Duration) -> MatchView {
         let mut view = self.room.view();
+        let awake = self.room.why_awake(self.match_ms(clock.as_micros() as u64));
+        view.awake = awake.map(|why| why.to_string());
         let waits = self
             .replicating
             .as_ref()
@@ -217,9 +222,12 @@ impl Owned {
             .is_some_and(|listed| self.room.is_listed_as(listed.as_ref()));
         let backfill_seats = self.room.backfill_seats();
         let has_same_seats = std::mem::replace(&mut self.backfill_seats, backfill_seats) == backfill_seats;
+        let label = self.room.game().part().label();
+        let is_current = is_current && self.label == label;
         if !self.room.take_save_health_changed() && is_current && has_same_seats {
             return;
         }
+        self.label = self.room.game().part().label().to_vec();
         let listed = self.room.listing();
         let start = self.room.game().part().start();
         let listing = Listing {
@@ -229,6 +237,8 @@ impl Owned {
             },
             module: start.module.clone(),
             listed: listed.clone(),
+            label: self.room.config().kin.world.is_none().then(|| self.label.clone()),
+            keeps_seats: self.room.game().module().manifest().has_lasting_seats(),
             digest: start.digest,
             quick: start.quick_play && !start.is_locked,
             is_zone: self.room.config().empty_after_ms.is_none(),

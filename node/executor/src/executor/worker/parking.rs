@@ -1,6 +1,8 @@
 //! The thread's part in parking. A suspended match takes no input, answer or mail, and its clock stands still. What its earlier events have
 //! caused still leaves, and its replication goes on.
 //!
+//! A match that falls asleep is frozen instead, since it goes on here if the store does not take it.
+//!
 //! Invariant: whenever its image is taken, that has everything which anybody hears of the match from this node.
 
 use std::sync::Arc;
@@ -9,9 +11,9 @@ use rookery_protocol::MatchId;
 use rookery_protocol::peer::UpBody;
 
 use super::Worker;
-use crate::executor::command::{ParkingCommand, RoomCommand, SuspendedMatch, SuspendedRoom};
+use crate::executor::command::{FrozenSleeper, ParkingCommand, RoomCommand, SuspendedMatch, SuspendedRoom};
 use crate::primary::Primary;
-use crate::room::PARKED_TOO_LONG;
+use crate::room::{Awake, Bedtime, PARKED_TOO_LONG};
 
 /// What players are told that the match waits for.
 const WAITS_FOR: &str = "parked";
@@ -40,11 +42,27 @@ impl Worker {
     }
 
     pub(super) fn parking(&mut self, slot: usize, command: ParkingCommand) {
-        // The task that has frozen a match is changing its row.
-        let Some(owned) = self.rooms[slot].as_ref().filter(|owned| owned.frozen.is_none()) else {
-            return;
-        };
+        let Some(owned) = self.rooms[slot].as_ref() else { return };
         match command {
+            ParkingCommand::Asleep { epoch } if owned.room.epoch() == epoch => {
+                // Nobody is to look for these seats on other nodes.
+                self.threads.seats.lock().set(owned.room.id(), Vec::new());
+                self.drop_room(slot);
+            }
+            ParkingCommand::Asleep { .. } => {}
+            ParkingCommand::Proceed => _ = self.step_room(slot, |room, now_ms, _| room.proceed(now_ms)),
+            // The task that has frozen a match is changing its row.
+            _ if owned.frozen.is_some() => {}
+            ParkingCommand::Sleep { reply, .. } if reply.is_closed() => {}
+            ParkingCommand::Sleep { bedtime, reply } => {
+                if let Err(Ok(unheard)) = reply.send(self.fall_asleep(slot, bedtime)) {
+                    self.thaw(slot, unheard.epoch);
+                }
+            }
+            ParkingCommand::Wake { upgrade_within } => {
+                self.finish_and_step(slot, |room, now_ms, out| room.wake_up(now_ms, upgrade_within, out));
+                self.begin_replicating(slot);
+            }
             ParkingCommand::Take { .. } if owned.room.is_end_reported() || !owned.room.is_open() => {}
             ParkingCommand::Take { reply } => drop(reply.send(self.take_suspended(slot))),
             // Its next owner may be running it already.
@@ -62,6 +80,29 @@ impl Worker {
                 self.begin_replicating(slot);
             }
         }
+    }
+
+    fn fall_asleep(&mut self, slot: usize, bedtime: Bedtime) -> Result<Box<FrozenSleeper>, Awake> {
+        // Everything up to now is sent first: a frozen match sends nothing.
+        self.flush();
+        let owned = self.rooms[slot].as_ref().ok_or(Awake::Changing)?;
+        if self.is_paused(slot) || self.is_changing(slot) || owned.has_to_wait(self.clock) || !owned.deferred.is_empty()
+        {
+            return Err(Awake::Changing);
+        }
+        if owned.primary().is_some_and(|primary| !primary.is_settled()) {
+            return Err(Awake::Writing);
+        }
+        let sleeper = self.finish_and_step(slot, |room, now_ms, out| room.fall_asleep(now_ms, bedtime, out));
+        let sleeper = sleeper.ok_or(Awake::Changing)??;
+        let owned = self.rooms[slot].as_mut().ok_or(Awake::Changing)?;
+        owned.frozen = Some(std::mem::take(&mut owned.deferred));
+        Ok(Box::new(FrozenSleeper {
+            epoch: owned.room.epoch(),
+            backup: owned.backup().cloned(),
+            module: owned.room.game().module().clone(),
+            sleeper,
+        }))
     }
 
     fn take_suspended(&mut self, slot: usize) -> Option<Box<SuspendedMatch>> {

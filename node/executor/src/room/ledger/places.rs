@@ -220,6 +220,10 @@ impl Places {
             || self.gone.values().any(|gone| gone.is_urgent) && self.free(part).any(|(_, gone)| gone.is_urgent)
     }
 
+    pub(super) fn is_settled(&self, part: &HostPart) -> bool {
+        self.claims.is_empty() && self.contested.is_empty() && self.answered.is_empty() && !self.has_changes(part)
+    }
+
     pub(super) fn has_changes(&self, part: &HostPart) -> bool {
         self.is_urgent(part) || self.free(part).next().is_some()
     }

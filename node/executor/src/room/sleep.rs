@@ -1,0 +1,309 @@
+//! When a match may fall asleep, and what it stores then. docs/internals/sleep.md has the design.
+//!
+//! Pure. The room only says that it is drowsy, and its node decides. Invariant: a match sleeps only while nothing of it is under way, so its
+//! saved state and the host's part are all of it, and all that it still waits for is a time.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::fmt;
+
+use bytes::Bytes;
+use rookery_protocol::PlayerId;
+use rookery_runtime::matches::event::Event;
+use rookery_runtime::matches::machine::Match;
+use rookery_runtime::matches::part::{HostPart, Nap};
+use rookery_runtime::wasm::Image;
+
+use super::{Room, RoomConfig, RoomEffect, saving};
+
+/// How long a match that was woken waits for the request that has woken it.
+const WOKEN_FOR_MS: u64 = 1_000;
+
+/// How long a match stays awake after a request from somebody who is not connected, unless `sleepAfterMs` is shorter. More often follow.
+const AFTER_REQUEST_MS: u64 = 5_000;
+
+/// A match stays awake for what is due within this time. It is longer than the time by which a sleeper is woken early.
+const SOON_MS: u64 = 3_000;
+
+/// The pauses between two looks at a match that is due to sleep, and has not. They double.
+const PAUSE_MIN_MS: u64 = 50;
+const PAUSE_MAX_MS: u64 = 5_000;
+
+/// The pause for a match of which nothing can be stored. Each try may be a failed call.
+const UNSTORABLE_PAUSE_MS: u64 = 60_000;
+
+/// What keeps a match awake.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Awake {
+    NeverSleeps,
+    NotStored,
+    Connected(usize),
+    Watched,
+    /// It has not been left alone for long enough.
+    Recent {
+        left_ms: u64,
+    },
+    Starting,
+    Ending,
+    Requests,
+    Invited,
+    Writing,
+    Upgraded,
+    Timer {
+        id: u32,
+        in_ms: u64,
+    },
+    /// A grace period ends soon, or the match does because it is empty.
+    Deadline,
+    Unstorable,
+    /// It is being moved or upgraded, gets another backup, or is paused.
+    Changing,
+}
+
+impl fmt::Display for Awake {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NeverSleeps => f.write_str("its manifest has no `sleepAfterMs`"),
+            Self::NotStored => f.write_str("`sleepAfterMs` needs the durability `stored`, or a zone"),
+            Self::Connected(1) => f.write_str("a player is connected"),
+            Self::Connected(count) => write!(f, "{count} players are connected"),
+            Self::Watched => f.write_str("it has watchers"),
+            Self::Recent { left_ms } => write!(f, "it is left alone, and falls asleep in {left_ms} ms"),
+            Self::Starting => f.write_str("it is starting"),
+            Self::Ending => f.write_str("it is ending"),
+            Self::Requests => f.write_str("a request, mail or a transfer is not answered"),
+            Self::Invited => f.write_str("it waits for players from the matchmaker"),
+            Self::Writing => f.write_str("a write waits for the database or the backup"),
+            Self::Upgraded => f.write_str("a call has failed since its upgrade, which may be rolled back"),
+            Self::Timer { id, in_ms } => write!(f, "timer {id} is due in {in_ms} ms"),
+            Self::Deadline => f.write_str("a grace period or its time without players is about to end"),
+            Self::Unstorable => f.write_str("`save` does not keep all of it, and no image can be taken"),
+            Self::Changing => f.write_str("it is paused, or being moved or upgraded"),
+        }
+    }
+}
+
+/// How a match is to fall asleep.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Bedtime {
+    /// An operator has asked for it, so it waits for neither time nor players.
+    pub is_ordered: bool,
+    /// The match wakes as if it had slept for so much longer.
+    pub skip_ms: u64,
+    /// `load` does not take what `save` returns.
+    pub needs_image: bool,
+}
+
+/// A match that falls asleep.
+#[derive(Debug)]
+pub struct Sleeper {
+    pub content: SleeperContent,
+    pub part: HostPart,
+    /// When it has something to do.
+    pub wakes_in_ms: Option<u64>,
+}
+
+/// What is stored of the match logic.
+#[derive(Debug)]
+pub enum SleeperContent {
+    State(Bytes),
+    Image(Box<Image>),
+}
+
+impl Sleeper {
+    /// The players who keep a seat.
+    pub fn players(&self) -> Vec<PlayerId> {
+        let seats = self
+            .part
+            .seats()
+            .filter(|(_, seated)| seated.role == rookery_protocol::client::Role::Player);
+        seats.filter_map(|(_, seated)| seated.player).collect()
+    }
+}
+
+/// When a room looks next whether its match may sleep.
+#[derive(Debug, Default)]
+pub(super) struct Drowsiness {
+    /// None if the match never sleeps.
+    after_ms: Option<u64>,
+    /// Until when it stays awake in any case; none while somebody is there.
+    until_ms: Option<u64>,
+    look_at_ms: u64,
+    pause_ms: u64,
+    /// What has kept it awake at the last try, if only a try shows that.
+    refused: Option<Awake>,
+}
+
+impl Drowsiness {
+    pub(super) fn new(game: &Match, config: &RoomConfig) -> Self {
+        let mut drowsiness = Self::default();
+        drowsiness.follow(game, config);
+        drowsiness
+    }
+
+    /// Follows the manifest of another version.
+    pub(super) fn follow(&mut self, game: &Match, config: &RoomConfig) {
+        let asked_ms = game.module().manifest().sleep_after_ms();
+        self.after_ms = asked_ms.filter(|_| config.save_every_ms.is_some()).map(u64::from);
+    }
+
+    /// Nobody has been connected for long enough already.
+    pub(super) fn woken(&mut self, now_ms: u64) {
+        self.until_ms = Some(now_ms + WOKEN_FOR_MS);
+    }
+
+    /// Notes whether anybody is there.
+    fn note(&mut self, now_ms: u64, is_attended: bool) {
+        let Some(after_ms) = self.after_ms else { return };
+        if is_attended {
+            (self.until_ms, self.pause_ms, self.refused) = (None, 0, None);
+        } else {
+            self.until_ms.get_or_insert(now_ms + after_ms);
+        }
+    }
+
+    /// Somebody has asked something of the match.
+    pub(super) fn requested(&mut self, now_ms: u64) {
+        if let (Some(after_ms), Some(until_ms)) = (self.after_ms, &mut self.until_ms) {
+            *until_ms = (*until_ms).max(now_ms + after_ms.min(AFTER_REQUEST_MS));
+        }
+    }
+
+    pub(super) fn due_ms(&self) -> Option<u64> {
+        self.after_ms
+            .and(self.until_ms)
+            .map(|until_ms| until_ms.max(self.look_at_ms))
+    }
+
+    /// Returns whether a look is due, and plans the next.
+    fn take_look(&mut self, now_ms: u64) -> bool {
+        let is_due = self.due_ms().is_some_and(|due_ms| now_ms >= due_ms);
+        if is_due {
+            self.pause_ms = (self.pause_ms * 2).clamp(PAUSE_MIN_MS, PAUSE_MAX_MS);
+            self.look_at_ms = now_ms + self.pause_ms;
+        }
+        is_due
+    }
+
+    fn refuse(&mut self, now_ms: u64, why: Awake) -> Awake {
+        self.refused = Some(why);
+        match why {
+            Awake::Timer { in_ms, .. } => self.look_at_ms = self.look_at_ms.max(now_ms + in_ms + 1),
+            Awake::Unstorable => self.look_at_ms = now_ms + UNSTORABLE_PAUSE_MS,
+            _ => {}
+        }
+        why
+    }
+}
+
+impl Room {
+    /// Notes after a step whether anybody is there.
+    pub(super) fn note_company(&mut self, now_ms: u64) {
+        let is_attended = self.game.part().connected_count() > 0 || self.audience.has_watchers();
+        self.drowsiness.note(now_ms, is_attended);
+    }
+
+    /// Says that the match may fall asleep, if that is so. Returns whether it has said so for the first time in a row.
+    pub(super) fn look_for_sleep(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> bool {
+        let is_drowsy = self.drowsiness.take_look(now_ms) && self.what_is_under_way().is_none();
+        out.extend(is_drowsy.then_some(RoomEffect::Drowsy));
+        is_drowsy && self.drowsiness.pause_ms == PAUSE_MIN_MS
+    }
+
+    /// What keeps the match awake, for operators. None if its module never sleeps.
+    pub fn why_awake(&self, now_ms: u64) -> Option<Awake> {
+        let why = (self.who_is_there(now_ms)).or_else(|| self.what_is_under_way());
+        let why = why.or(self.drowsiness.refused).unwrap_or(Awake::Recent { left_ms: 0 });
+        (why != Awake::NeverSleeps).then_some(why)
+    }
+
+    fn why_sleepless(&self) -> Option<Awake> {
+        let asks = self.game.module().manifest().sleep_after_ms().is_some();
+        let why = if asks { Awake::NotStored } else { Awake::NeverSleeps };
+        self.drowsiness.after_ms.is_none().then_some(why)
+    }
+
+    fn who_is_there(&self, now_ms: u64) -> Option<Awake> {
+        let connected = self.game.part().connected_count();
+        let left_ms = self
+            .drowsiness
+            .until_ms
+            .map_or(0, |until_ms| until_ms.saturating_sub(now_ms));
+        self.why_sleepless().or(match () {
+            () if connected > 0 => Some(Awake::Connected(connected)),
+            () if self.audience.has_watchers() => Some(Awake::Watched),
+            () if left_ms > 0 => Some(Awake::Recent { left_ms }),
+            () => None,
+        })
+    }
+
+    fn what_is_under_way(&self) -> Option<Awake> {
+        let part = self.game.part();
+        let has_requests =
+            !part.outbox().is_empty() || self.is_busy() || self.mail.has_mail(part) || part.leavers().next().is_some();
+        Some(match () {
+            () if self.life.end().is_some() || part.is_finishing() => Awake::Ending,
+            () if !self.life.is_running() || self.is_starting() => Awake::Starting,
+            () if has_requests || self.waiting_inputs().next().is_some() => Awake::Requests,
+            () if !part.reservations().is_empty() || self.backfill_seats().is_some() => Awake::Invited,
+            () if self.zone.as_ref().is_some_and(|zone| !zone.is_settled(part)) => Awake::Writing,
+            () if self.upgrade_watch.has_failures() => Awake::Upgraded,
+            () => return None,
+        })
+    }
+
+    /// Takes all that is stored of the match while it sleeps. From then on it must take no event here, unless it is known not to sleep.
+    ///
+    /// # Errors
+    /// What keeps it awake.
+    pub fn fall_asleep(&mut self, now_ms: u64, bedtime: Bedtime, out: &mut Vec<RoomEffect>) -> Result<Sleeper, Awake> {
+        let why = if bedtime.is_ordered {
+            self.why_sleepless()
+        } else {
+            self.who_is_there(now_ms)
+        };
+        if let Some(why) = why.or_else(|| self.what_is_under_way()) {
+            return Err(why);
+        }
+        let soon_ms = if bedtime.is_ordered { 0 } else { now_ms + SOON_MS };
+        let deadline_ms = self.grace.ends_ms(self.game.part());
+        if deadline_ms.is_some_and(|deadline_ms| deadline_ms < soon_ms) {
+            return Err(self.drowsiness.refuse(now_ms, Awake::Deadline));
+        }
+        let state = self.call_save(now_ms, out).state;
+        let notes = std::mem::take(&mut self.applied.timer_notes);
+        debug_assert!(self.applied.record.event == Event::Save || !self.life.is_running());
+        if let Some(why) = self.what_is_under_way() {
+            return Err(why);
+        }
+        let timer = self.game.part().next_timer_except(&notes.pausing);
+        if let Some((due_ms, id)) = timer.filter(|(due_ms, _)| *due_ms < soon_ms) {
+            let in_ms = due_ms.saturating_sub(now_ms);
+            return Err(self.drowsiness.refuse(now_ms, Awake::Timer { id, in_ms }));
+        }
+        let content = match state {
+            Ok(state) if !state.is_empty() && !notes.has_unsaved && !bedtime.needs_image => {
+                SleeperContent::State(state)
+            }
+            Ok(_) | Err(_) => match saving::take_image(&mut self.game) {
+                Some(image) => SleeperContent::Image(Box::new(image)),
+                None => return Err(self.drowsiness.refuse(now_ms, Awake::Unstorable)),
+            },
+        };
+        let part = self.game.part();
+        // Only a running match finds out whether those who seem connected still are.
+        let for_players_ms = (part.connected_count() > 0).then_some(now_ms);
+        let due = [timer.map(|(due_ms, _)| due_ms), deadline_ms, for_players_ms];
+        let nap = Nap {
+            since_ms: now_ms,
+            pausing: notes.pausing,
+            empty_since_ms: self.grace.empty_since_ms(),
+        };
+        Ok(Sleeper {
+            content,
+            part: part.asleep(nap, bedtime.skip_ms),
+            wakes_in_ms: (due.into_iter().flatten().min())
+                .map(|due_ms| due_ms.saturating_sub(now_ms + bedtime.skip_ms)),
+        })
+    }
+}

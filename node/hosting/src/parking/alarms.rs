@@ -1,0 +1,99 @@
+//! Wakes sleeping matches for their timers, grace periods and ends, and keeps the number of sleepers.
+//!
+//! An idle node only looks at the pulse. Each node wakes its own share, a little early, so that the match's own clock decides the moment.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use rookery_boxed::boxed;
+use rookery_protocol::MatchId;
+use rookery_store::{DueSleeper, PULSE_EVERY, Sign};
+use tokio::time::sleep;
+
+use super::queue::taker_of;
+use super::resume::may_resume;
+use super::wake::{Cause, wakers};
+use crate::matches::Matches;
+
+/// A little more than the time between two pulses.
+const EARLY_MS: u64 = 1_000;
+
+/// A node also wakes the sleepers of others in its region that are this late, and after three times as long those of other regions.
+const LEFT_AFTER_MS: u64 = 10_000;
+
+const LISTED_AT_ONCE: u32 = 1_024;
+
+/// Matches that wake together also run their timers together, which delays the other matches of their threads.
+const BATCH_LEN: usize = 4;
+
+/// Batches that are under way at once, and more for each millisecond to the database.
+const BATCHES: usize = 2;
+const BATCHES_MAX: usize = 32;
+
+/// The pauses between two counts: at most, and after this node has changed the number.
+const COUNT_EVERY: Duration = Duration::from_secs(60);
+const COUNT_AFTER_CHANGE: Duration = Duration::from_secs(2);
+
+/// Wakes the matches that are due, until the node stops.
+#[boxed]
+pub async fn ring_alarms(matches: Arc<Matches>) {
+    let store = matches.context.store();
+    loop {
+        let is_due = |pulse: &rookery_store::Pulse| (1..=pulse.now_ms + EARLY_MS).contains(&pulse.mark);
+        store.until_sign(Sign::Alarm, PULSE_EVERY, is_due).await;
+        while may_resume(&matches) {
+            // The store reports its own outages.
+            let due = store.due_sleepers(EARLY_MS, LISTED_AT_ONCE).await.unwrap_or_default();
+            let is_full = due.len() == LISTED_AT_ONCE as usize;
+            if wake(&matches, own_share(&matches, due)).await == 0 || !is_full {
+                break;
+            }
+        }
+    }
+}
+
+fn own_share(matches: &Matches, mut due: Vec<DueSleeper>) -> Vec<MatchId> {
+    let (wakers, local) = (wakers(matches), &matches.context.local().name);
+    due.retain(|DueSleeper { id, region, late_ms }| {
+        let left_after_ms = LEFT_AFTER_MS
+            * if region.as_deref() == matches.member.region() {
+                1
+            } else {
+                3
+            };
+        *late_ms >= left_after_ms && wakers.len() > 1 || taker_of(*id, region, &wakers).is_none_or(|node| node == local)
+    });
+    let mut ids = Vec::from_iter(due.into_iter().map(|due| due.id));
+    // Nodes that are all behind must not meet at the same matches.
+    ids.sort_by_cached_key(|id| taker_of(*id, &None, &wakers) != Some(local));
+    ids
+}
+
+/// Returns how many of them have woken.
+async fn wake(matches: &Arc<Matches>, ids: Vec<MatchId>) -> usize {
+    let at_once = BATCHES_MAX.min(BATCHES + matches.context.store().distance().as_millis() as usize);
+    let batches = Vec::from_iter(ids.chunks(BATCH_LEN).map(|ids| matches.wake_these(ids, Cause::Alarm)));
+    let outcomes: Vec<_> = futures_util::stream::iter(batches)
+        .buffer_unordered(at_once)
+        .concat()
+        .await;
+    if let Some(refusal) = outcomes.iter().find_map(|woken| woken.as_ref().err()) {
+        tracing::warn!(%refusal, "the timers of sleeping matches are late");
+    }
+    outcomes.iter().flatten().count()
+}
+
+/// Keeps the gauges of sleepers, until the node stops.
+#[boxed]
+pub async fn count_sleepers(matches: Arc<Matches>) {
+    loop {
+        if let Ok(count) = matches.context.store().count_sleepers().await {
+            let metrics = matches.context.metrics();
+            metrics.matches_sleeping.set(count.all as i64);
+            metrics.matches_unwakeable.set(count.troubled as i64);
+        }
+        sleep(COUNT_AFTER_CHANGE).await;
+        let _ = tokio::time::timeout(COUNT_EVERY, matches.waking.changed()).await;
+    }
+}

@@ -1,0 +1,232 @@
+//! Puts the matches to sleep whose rooms say that they are drowsy, and those that an operator names.
+//!
+//! Invariants: a match is frozen from when its state is taken until it is known whether it sleeps. A state is stored only if a copy has
+//! loaded it, and otherwise an image is.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use rookery_base::metrics::SleepOutcome;
+use rookery_boxed::boxed;
+use rookery_executor::executor::FrozenSleeper;
+use rookery_executor::room::{Awake, Bedtime, SleeperContent};
+use rookery_protocol::MatchId;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::trouble::{Occurrence, TroubleKind};
+use rookery_runtime::matches::event::Event;
+use rookery_runtime::matches::machine::{Applied, Match};
+use rookery_store::{Configuration, ImageSave, Save, Sleep, SleepState};
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+
+use super::queue::is_full;
+use super::resume::may_resume;
+use crate::matches::Matches;
+use crate::modules::beside_matches;
+use crate::moving::settle;
+
+/// Matches that are taken for one transaction. All of them are frozen until the last is encoded.
+const BATCH_LEN_MAX: usize = 16;
+
+/// Transactions that are under way at once.
+const BATCHES_MAX: usize = 2;
+
+/// Puts the matches to sleep that are named here, until the node stops.
+#[boxed]
+pub async fn put_to_sleep(matches: Arc<Matches>, mut drowsy: mpsc::Receiver<MatchId>) {
+    let mut batches = JoinSet::new();
+    loop {
+        let mut ids = Vec::new();
+        tokio::select! {
+            count = drowsy.recv_many(&mut ids, BATCH_LEN_MAX), if batches.len() < BATCHES_MAX => match count {
+                0 => return,
+                _ if matches.why_none_sleeps().is_some() => {}
+                _ => _ = batches.spawn(sleep_batch(Arc::clone(&matches), ids)),
+            },
+            Some(_) = batches.join_next() => {}
+        }
+    }
+}
+
+#[boxed]
+impl Matches {
+    /// What keeps all matches of this node awake.
+    pub fn why_none_sleeps(&self) -> Option<String> {
+        if let Some(node) = self.older_member() {
+            Some(format!("node {node} runs a release without sleep"))
+        } else if !*self.context.store().up().borrow() {
+            Some("the database does not answer".into())
+        } else {
+            (!may_resume(self)).then(|| "its node is not ready".into())
+        }
+    }
+
+    /// Puts a match of this node to sleep at once. Returns false if it is not here.
+    ///
+    /// # Errors
+    /// `match.refused` if it never sleeps, and `unavailable` with what keeps it awake now.
+    pub async fn sleep_now(self: &Arc<Self>, id: MatchId, skip_ms: u64) -> Result<bool, Refusal> {
+        let awake = |code, why: &dyn std::fmt::Display| Refusal::new(code, format!("the match stays awake: {why}"));
+        if let Some(why) = self.why_none_sleeps() {
+            return Err(awake(ErrorCode::Unavailable, &why));
+        }
+        let bedtime = Bedtime {
+            is_ordered: true,
+            skip_ms,
+            needs_image: false,
+        };
+        // Once begun, it must be completed even if the caller stops waiting.
+        let (matches, (told, answer)) = (Arc::clone(self), tokio::sync::oneshot::channel());
+        self.context.spawn(async move {
+            let _ = told.send(match take(&matches, id, bedtime).await {
+                None => Ok(false),
+                Some(Ok(sleep)) => Ok(write(&matches, vec![sleep]).await == 1),
+                Some(Err(why @ (Awake::NeverSleeps | Awake::NotStored | Awake::Unstorable))) => {
+                    Err(awake(ErrorCode::MatchRefused, &why))
+                }
+                Some(Err(why)) => Err(awake(ErrorCode::Unavailable, &why)),
+            });
+        });
+        answer.await.unwrap_or(Ok(false))
+    }
+}
+
+async fn sleep_batch(matches: Arc<Matches>, ids: Vec<MatchId>) {
+    let (mut batch, mut bytes) = (Vec::new(), 0);
+    for id in ids {
+        if let Some(Ok(sleep)) = take(&matches, id, Bedtime::default()).await {
+            bytes += match &sleep.state {
+                SleepState::Saved(save) => save.state.len() + save.part.len(),
+                SleepState::Image(image) => image.image.len() + image.part.len(),
+            };
+            batch.push(sleep);
+        }
+        if is_full(batch.len(), bytes as u64) {
+            write(&matches, std::mem::take(&mut batch)).await;
+            bytes = 0;
+        }
+    }
+    write(&matches, batch).await;
+}
+
+/// Freezes a match, and encodes it. None if it is not here, or somebody else is changing it.
+async fn take(matches: &Matches, id: MatchId, mut bedtime: Bedtime) -> Option<Result<Sleep, Awake>> {
+    if matches.waking.contains(id) {
+        return Some(Err(Awake::Changing));
+    }
+    loop {
+        let frozen = match matches.executor.fall_asleep(id, bedtime).await? {
+            Ok(frozen) => frozen,
+            Err(why) => return Some(Err(why)),
+        };
+        let (module, owner) = (frozen.module.clone(), matches.context.local().clone());
+        let from = Configuration {
+            epoch: frozen.epoch,
+            owner,
+            backup: frozen.backup.clone(),
+        };
+        let epoch = frozen.epoch;
+        let encoded = beside_matches("sleeping", move || encode(*frozen, from)).await;
+        match encoded {
+            Ok(Ok(sleep)) => return Some(Ok(sleep)),
+            Ok(Err(why)) => {
+                let example = format!("the match sleeps as an image, since `load` does not take what it saves: {why}");
+                (matches.logs).trouble(
+                    id,
+                    &module.manifest().name,
+                    &Occurrence::new(TroubleKind::SaveFailed, example),
+                );
+                matches.executor.thaw(id, epoch);
+                bedtime.needs_image = true;
+            }
+            Err(_) => {
+                matches.executor.thaw(id, epoch);
+                return None;
+            }
+        }
+    }
+}
+
+/// Takes milliseconds.
+///
+/// # Errors
+/// Why a copy does not load the state.
+fn encode(FrozenSleeper { module, sleeper, .. }: FrozenSleeper, from: Configuration) -> Result<Sleep, String> {
+    let (players, part) = (sleeper.players(), sleeper.part);
+    let (id, epoch, event, label) = (
+        part.start().match_id,
+        from.epoch + 1,
+        part.event_no(),
+        part.label().to_vec(),
+    );
+    let encoded = Bytes::from(part.encode());
+    let state = match sleeper.content {
+        SleeperContent::Image(image) => SleepState::Image(ImageSave {
+            id,
+            epoch,
+            event,
+            image: image.encode().into(),
+            part: encoded,
+        }),
+        SleeperContent::State(state) => {
+            let save = Save {
+                id,
+                epoch,
+                incarnation: part.start().incarnation.into(),
+                event,
+                saved_by: module.manifest().version.clone(),
+                state,
+                part: encoded,
+            };
+            let (now_ms, mut applied) = (part.now_ms(), Applied::default());
+            let mut copy = Match::restore(&module, part).map_err(|failure| failure.to_string())?;
+            let (saved_by, state) = (save.saved_by.clone(), save.state.clone());
+            copy.apply(now_ms, Event::Load { saved_by, state }, &mut applied);
+            if let Some(why) = applied.refused.or(applied.failure.map(|failure| failure.to_string())) {
+                return Err(why);
+            }
+            SleepState::Saved(save)
+        }
+    };
+    Ok(Sleep {
+        id,
+        from,
+        state,
+        players,
+        label,
+        wakes_in_ms: sleeper.wakes_in_ms,
+    })
+}
+
+/// Writes frozen matches, and has each dropped or go on. Returns how many are known to sleep.
+async fn write(matches: &Arc<Matches>, batch: Vec<Sleep>) -> usize {
+    if batch.is_empty() {
+        return 0;
+    }
+    let (store, region) = (matches.context.store(), matches.member.region().map(str::to_owned));
+    let written = store.sleep_matches(&batch, region).await;
+    if let Err(error) = &written {
+        tracing::warn!(
+            matches = batch.len(),
+            error = error as &dyn std::error::Error,
+            "the store did not take matches that fall asleep"
+        );
+    }
+    let asleep = written.unwrap_or_default();
+    for Sleep { id, from, state, .. } in batch {
+        if asleep.contains(&id) {
+            matches.executor.asleep(id, from.epoch);
+            matches.context.metrics().count_sleep(match state {
+                SleepState::Saved(_) => SleepOutcome::Saved,
+                SleepState::Image(_) => SleepOutcome::Imaged,
+            });
+            tracing::debug!(target = %id, "a match has fallen asleep");
+        } else {
+            // The write may still land, unless another swap comes first.
+            let settling = Arc::clone(matches);
+            matches.context.spawn(async move { settle(&settling, id, from).await });
+        }
+    }
+    matches.waking.note_change();
+    asleep.len()
+}

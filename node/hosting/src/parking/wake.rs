@@ -1,0 +1,453 @@
+//! Wakes sleeping matches: on the node that `queue` chooses for each, or on this one if that fails.
+//!
+//! Invariants: a match is loaded before it is claimed, so one that cannot run stays asleep with its state. A node wakes a match once at a
+//! time, however many ask. An upgrade that was ordered comes before any timer or request.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use rookery_base::metrics::SleepOutcome;
+use rookery_boxed::boxed;
+use rookery_cluster::facts::Release;
+use rookery_executor::executor::{Origin, WokenRoom};
+use rookery_executor::room::SleeperContent;
+use rookery_gossip::MemberState;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::players::{Access, PlayerAccess};
+use rookery_protocol::peer::{PeerAnswer, PeerRequest};
+use rookery_protocol::trouble::{Occurrence, TroubleKind};
+use rookery_protocol::{Digest, MatchId, PlayerId};
+use rookery_runtime::matches::part::HostPart;
+use rookery_runtime::wasm::{Image, Manifest};
+use rookery_store::{MatchRow, SleeperRow};
+use tokio::sync::{Notify, watch};
+
+use super::queue::{Taker, taker_of};
+use super::resume::{claim, may_resume, takeover_of, takers_among};
+use crate::matches::Matches;
+use crate::modules::{Purpose, beside_matches, unavailable};
+use crate::upgrading::{Care, upgrade_with};
+
+/// How long another node may take to wake a match, before this one tries.
+const WOKEN_THERE_WITHIN: Duration = Duration::from_secs(2);
+
+/// A match may fall asleep again between its waking and the next look at its row.
+const TRIES: u32 = 3;
+
+/// How long the timers and requests of a match wait for its upgrade, whose version may have to be compiled.
+const UPGRADED_WITHIN: Duration = Duration::from_secs(10);
+
+/// An upgrade meets a match that is getting its backup.
+const UPGRADE_TRIES: u32 = 20;
+
+/// How often a request looks for the owner of a match.
+const ASKS_MAX: u32 = 3;
+
+const AGAIN_AFTER: Duration = Duration::from_millis(100);
+
+/// Who waits for a match to wake.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cause {
+    Request,
+    /// Nobody, so running matches go first.
+    Alarm,
+}
+
+/// Ok if the match no longer sleeps under the epoch that was read.
+type Woken = Result<(), Refusal>;
+
+/// The matches that this node is waking, or upgrading after that.
+#[derive(Default)]
+pub(crate) struct Waking {
+    by_id: Mutex<BTreeMap<MatchId, watch::Receiver<Option<Woken>>>>,
+    changed: Notify,
+}
+
+impl Waking {
+    pub(super) fn contains(&self, id: MatchId) -> bool {
+        self.by_id.lock().contains_key(&id)
+    }
+
+    /// The number of sleepers has changed.
+    pub(super) fn note_change(&self) {
+        self.changed.notify_one();
+    }
+
+    pub(super) async fn changed(&self) {
+        self.changed.notified().await;
+    }
+}
+
+/// The turn to wake one match.
+struct Turn {
+    matches: Arc<Matches>,
+    id: MatchId,
+    told: watch::Sender<Option<Woken>>,
+}
+
+impl Turn {
+    fn tell(&self, woken: Woken) {
+        self.told.send_replace(Some(woken));
+    }
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        self.matches.waking.by_id.lock().remove(&self.id);
+    }
+}
+
+#[boxed]
+impl Matches {
+    /// Wakes a match if this row says that it sleeps. Returns its row as it is then.
+    ///
+    /// # Errors
+    /// `unavailable`, `module.unsigned`, or `module.invalid` for a match that cannot be woken.
+    pub async fn wake(self: &Arc<Self>, mut row: MatchRow) -> Result<MatchRow, Refusal> {
+        let (id, store) = (row.id, self.context.store());
+        for _ in 0..TRIES {
+            if !row.is_sleeping() {
+                return Ok(row);
+            }
+            if !self.wake_elsewhere(id).await? {
+                self.wake_here(id).await?;
+            }
+            let read = store.read_match(id).await.map_err(|error| unavailable(&error))?;
+            row = read.ok_or_else(|| Refusal::new(ErrorCode::MatchNotFound, "there is no such match"))?;
+        }
+        (!row.is_sleeping()).then_some(row).ok_or_else(not_now)
+    }
+
+    /// Wakes a match on this node, unless it is awake.
+    ///
+    /// # Errors
+    /// As [`Matches::wake`].
+    pub async fn wake_here(self: &Arc<Self>, id: MatchId) -> Result<(), Refusal> {
+        self.wake_these(&[id], Cause::Request).await.remove(0)
+    }
+
+    /// Returns whether another node has woken the match.
+    async fn wake_elsewhere(&self, id: MatchId) -> Result<bool, Refusal> {
+        let (wakers, local) = (wakers(self), &self.context.local().name);
+        let region = match wakers.windows(2).any(|pair| pair[0].region != pair[1].region) {
+            true => self
+                .context
+                .store()
+                .read_sleepers(&[id])
+                .await
+                .map_err(|error| unavailable(&error))?
+                .pop(),
+            false => None,
+        };
+        let region = region.and_then(|sleeper| sleeper.region);
+        let Some(node) = taker_of(id, &region, &wakers).filter(|node| *node != local) else {
+            return Ok(false);
+        };
+        let answer = self
+            .peers
+            .ask_other(node, &PeerRequest::Wake { target: id }, WOKEN_THERE_WITHIN)
+            .await;
+        match answer {
+            Ok(PeerAnswer::Refused(refusal)) if refusal.code == ErrorCode::ModuleInvalid => Err(refusal),
+            answer => Ok(matches!(answer, Ok(PeerAnswer::Done))),
+        }
+    }
+
+    /// Wakes matches in one transaction, in a task of its own: once begun, that must be completed even if the caller stops waiting.
+    pub(super) async fn wake_these(self: &Arc<Self>, ids: &[MatchId], cause: Cause) -> Vec<Woken> {
+        let mut turns = Vec::new();
+        let outcomes = Vec::from_iter(ids.iter().map(|&id| {
+            let begin = || {
+                let (matches, (told, outcome)) = (Arc::clone(self), watch::channel(None));
+                turns.push(Turn { matches, id, told });
+                outcome
+            };
+            self.waking.by_id.lock().entry(id).or_insert_with(begin).clone()
+        }));
+        if !turns.is_empty() {
+            self.context.spawn(wake_batch(Arc::clone(self), turns, cause));
+        }
+        let outcomes = outcomes.into_iter().map(|mut outcome| async move {
+            let woken = outcome
+                .wait_for(Option::is_some)
+                .await
+                .ok()
+                .and_then(|woken| woken.clone());
+            woken.unwrap_or_else(|| Err(not_now()))
+        });
+        join_all(Vec::from_iter(outcomes)).await
+    }
+
+    /// Sends a request to the owner of a live match, which is woken first. One that falls asleep meanwhile is woken again.
+    ///
+    /// # Errors
+    /// As [`Matches::wake`], or the owner does not answer.
+    pub async fn ask_awake(
+        self: &Arc<Self>,
+        mut row: MatchRow,
+        request: &PeerRequest,
+        within: Duration,
+    ) -> Result<PeerAnswer, Refusal> {
+        for _ in 0..ASKS_MAX {
+            row = self.wake(row).await?;
+            let answer = self.peers.ask(&row.configuration.owner.name, request, within).await?;
+            if !matches!(answer, PeerAnswer::NotHere) {
+                return Ok(answer);
+            }
+            // A row names the node that wakes its match a moment before the match runs there.
+            tokio::time::sleep(AGAIN_AFTER).await;
+            match self.context.store().read_match(row.id).await {
+                Ok(Some(now)) if now.status.is_live() && !now.is_parked() => row = now,
+                Ok(_) | Err(_) => break,
+            }
+        }
+        Ok(PeerAnswer::NotHere)
+    }
+
+    /// The host's part of a sleeping match, which stays asleep.
+    ///
+    /// # Errors
+    /// `unavailable`, `internal`.
+    pub async fn part_of_sleeper(&self, row: &MatchRow) -> Result<HostPart, Refusal> {
+        let stored = read_state(self, row.id, row.configuration.epoch).await?;
+        HostPart::decode(&stored.ok_or_else(not_now)?.part).map_err(unreadable)
+    }
+
+    /// Refuses a player another match of a module that sleeps, if they have as many sleepers as they may.
+    ///
+    /// # Errors
+    /// `match.too_many`, `unavailable`.
+    pub async fn check_sleepers(&self, player: PlayerId, manifest: &Manifest) -> Result<(), Refusal> {
+        if manifest.sleep_after_ms().is_none() {
+            return Ok(());
+        }
+        let count = self.context.store().count_sleepers_of(player).await;
+        let count = count.map_err(|error| unavailable(&error))?;
+        if count < self.context.config().limits.sleeping_per_player.into() {
+            return Ok(());
+        }
+        let message =
+            format!("the player has {count} sleeping matches (limits.sleeping_per_player): finish or leave some");
+        Err(Refusal::new(ErrorCode::MatchTooMany, message).with("sleeping", count))
+    }
+
+    /// Takes the lasting seats in this node's matches from a player who is banned or erased. Others end with the player's sessions.
+    pub async fn unseat_barred(&self, change: &PlayerAccess) {
+        for seat in self.executor.seats_of(&[change.player]).seats {
+            if self
+                .executor
+                .listing_of(seat.target)
+                .is_some_and(|listing| listing.keeps_seats)
+            {
+                self.kick_if_barred(seat.target, change).await;
+            }
+        }
+    }
+
+    async fn kick_if_barred(&self, id: MatchId, change: &PlayerAccess) {
+        let reason = match change.access {
+            Access::Erased => "erased",
+            Access::Banned { until_ms, .. } if until_ms.is_none_or(|until_ms| until_ms > self.context.unix_ms()) => {
+                "banned"
+            }
+            Access::Banned { .. } => return,
+        };
+        self.executor.kick(id, change.player, reason.into()).await;
+    }
+}
+
+/// The nodes that wake matches.
+pub(super) fn wakers(matches: &Matches) -> Vec<Taker> {
+    takers_among(matches, |member| {
+        member.state == MemberState::Ready && Release::of(member) >= Release::CURRENT
+    })
+}
+
+async fn wake_batch(matches: Arc<Matches>, turns: Vec<Turn>, cause: Cause) {
+    let ids = Vec::from_iter(turns.iter().map(|turn| turn.id));
+    let read = match may_resume(&matches) {
+        true => matches
+            .context
+            .store()
+            .read_sleepers(&ids)
+            .await
+            .map_err(|error| unavailable(&error)),
+        false => Err(not_now()),
+    };
+    let mut sleepers = match read {
+        Ok(sleepers) => BTreeMap::from_iter(sleepers.into_iter().map(|sleeper| (sleeper.row.id, sleeper))),
+        Err(refusal) => return turns.iter().for_each(|turn| turn.tell(Err(refusal.clone()))),
+    };
+    let mut loaded = Vec::new();
+    for turn in turns {
+        let Some(sleeper) = sleepers.remove(&turn.id) else {
+            turn.tell(Ok(()));
+            continue;
+        };
+        let (swap, ours) = takeover_of(&matches, &sleeper.row);
+        match load(&matches, &ours, cause).await {
+            Ok(Some(players)) => loaded.push((turn, sleeper, swap, players)),
+            Ok(None) => turn.tell(Ok(())),
+            Err(refusal) => turn.tell(Err(note_failure(&matches, &sleeper, refusal).await)),
+        }
+    }
+    let swaps = Vec::from_iter(loaded.iter().map(|(turn, _, swap, _)| (turn.id, swap)));
+    let (mut rows, _marks) = match claim(&matches, &swaps).await {
+        Ok(claimed) => claimed,
+        Err(error) => return loaded.iter().for_each(|(turn, ..)| turn.tell(Err(unavailable(&error)))),
+    };
+    for (turn, sleeper, _, players) in loaded {
+        let Some(row) = rows.remove(&turn.id) else {
+            turn.tell(Ok(()));
+            continue;
+        };
+        let upgrade_within = sleeper.upgrade.map_or(Duration::ZERO, |_| UPGRADED_WITHIN);
+        matches.executor.release_woken(row.id, upgrade_within);
+        matches.release_arrived(&row, Vec::new(), None).await;
+        matches.context.metrics().count_sleep(SleepOutcome::Woken);
+        tracing::debug!(target = %row.id, ?cause, "a match has woken");
+        turn.tell(Ok(()));
+        matches.context.spawn(catch_up(turn, sleeper.upgrade, players));
+    }
+    matches.waking.note_change();
+}
+
+/// What the store has of a sleeper.
+struct Stored {
+    is_image: bool,
+    bytes: Bytes,
+    part: Bytes,
+}
+
+/// Reads the state with which a match has fallen asleep under this epoch. None if it has woken since.
+async fn read_state(matches: &Matches, id: MatchId, epoch: u64) -> Result<Option<Stored>, Refusal> {
+    let store = matches.context.store();
+    let saved = store.read_save(id).await.map_err(|error| unavailable(&error))?;
+    if let Some(saved) = saved.filter(|saved| saved.epoch >= epoch) {
+        let (is_image, bytes, part) = (false, saved.state, saved.part);
+        return Ok((saved.epoch == epoch).then_some(Stored { is_image, bytes, part }));
+    }
+    let image = store.read_image(id).await.map_err(|error| unavailable(&error))?;
+    if let Some(image) = image.filter(|image| image.epoch == epoch) {
+        let (is_image, bytes, part) = (true, image.image, image.part);
+        return Ok(Some(Stored { is_image, bytes, part }));
+    }
+    let row = store.read_match(id).await.map_err(|error| unavailable(&error))?;
+    match row.is_some_and(|row| row.is_sleeping() && row.configuration.epoch == epoch) {
+        true => Err(unreadable("the database does not have it")),
+        false => Ok(None),
+    }
+}
+
+/// Puts a sleeper on its thread, and returns who has a seat in it. None if it has woken meanwhile.
+async fn load(matches: &Arc<Matches>, ours: &MatchRow, cause: Cause) -> Result<Option<Vec<PlayerId>>, Refusal> {
+    let module = matches.modules.load(ours.digest, Purpose::RunningMatch).await?;
+    let Some(Stored { is_image, bytes, part }) = read_state(matches, ours.id, ours.configuration.epoch - 1).await?
+    else {
+        return Ok(None);
+    };
+    let needs_bytes = 2 * if is_image {
+        Image::instance_bytes(&bytes)
+    } else {
+        bytes.len() as u64
+    };
+    let reservation = matches.capacity().reserve_start(matches.executor.owned(), needs_bytes);
+    let mut reservation =
+        reservation.ok_or_else(|| Refusal::new(ErrorCode::Unavailable, "no node has room to wake the match"))?;
+    let (version, config, context) = (
+        module.clone(),
+        matches.room_config(ours, &module),
+        Arc::clone(&matches.context),
+    );
+    let work = move || {
+        let part = HostPart::decode(&part).map_err(unreadable)?;
+        let players = Vec::from_iter(part.seats().filter_map(|(_, seated)| seated.player));
+        let content = match is_image {
+            true => SleeperContent::Image(Box::new(Image::decode(&bytes).map_err(unreadable)?)),
+            false => SleeperContent::State(bytes),
+        };
+        let incarnation = part.start().incarnation;
+        let room = WokenRoom::new(&version, content, part.resumed(incarnation, context.unix_ms()), config)?;
+        Ok::<_, Refusal>((room, players))
+    };
+    let (room, players) = match cause {
+        Cause::Alarm => beside_matches("waking", work).await??,
+        Cause::Request => {
+            let _turn = matches.turns.replay.acquire().await;
+            tokio::task::spawn_blocking(work).await.map_err(|_| not_now())??
+        }
+    };
+    reservation.settle();
+    matches
+        .put_on_thread(ours, module, Origin::Woken(Box::new(room)))
+        .await?;
+    Ok(Some(players))
+}
+
+/// Reports why a match did not wake, unless that passes by itself. Returns what the caller is told.
+async fn note_failure(matches: &Matches, sleeper: &SleeperRow, refusal: Refusal) -> Refusal {
+    if refusal.code == ErrorCode::Unavailable {
+        return refusal;
+    }
+    let (row, is_lasting) = (&sleeper.row, refusal.code != ErrorCode::ModuleUnsigned);
+    let reason = refusal.details.get("reason").and_then(|reason| reason.as_str());
+    let why = reason.map_or_else(
+        || refusal.message.clone(),
+        |reason| format!("{}: {reason}", refusal.message),
+    );
+    matches.context.metrics().count_sleep(SleepOutcome::NotWoken);
+    if sleeper.trouble.is_none() {
+        tracing::error!(target = %row.id, name = row.name, why, "a sleeping match cannot be woken");
+        let occurrence = Occurrence::new(TroubleKind::SaveFailed, format!("the match cannot be woken: {why}"));
+        matches.logs.trouble(row.id, &row.module, &occurrence);
+    }
+    if let Err(error) = matches.context.store().note_wake_failure(row.id, why, is_lasting).await {
+        tracing::debug!(target = %row.id, %error, "why a match does not wake is not noted");
+    }
+    matches.waking.note_change();
+    match is_lasting {
+        true => Refusal::new(
+            ErrorCode::ModuleInvalid,
+            "the match sleeps and cannot be woken; its operator sees why",
+        ),
+        false => refusal,
+    }
+}
+
+/// Does what has waited for a match to wake: its upgrade, and bans and erasures of its players. It does not sleep meanwhile.
+async fn catch_up(turn: Turn, upgrade: Option<(Digest, bool)>, players: Vec<PlayerId>) {
+    let (matches, id) = (&turn.matches, turn.id);
+    if let Some((digest, is_forced)) = upgrade {
+        for _ in 0..UPGRADE_TRIES {
+            match upgrade_with(Arc::clone(matches), id, digest, Care::of(is_forced)).await {
+                PeerAnswer::Refused(refusal) if refusal.code == ErrorCode::Unavailable => {
+                    tokio::time::sleep(AGAIN_AFTER).await
+                }
+                _ => break,
+            }
+        }
+        matches.executor.proceed(id);
+    }
+    if !players.is_empty() {
+        let barred =
+            rookery_cluster::retry::until_answered(|| matches.context.store().barred_among(&players), |_| {}).await;
+        for change in barred.unwrap_or_default() {
+            matches.kick_if_barred(id, &change).await;
+        }
+    }
+}
+
+fn not_now() -> Refusal {
+    Refusal::new(
+        ErrorCode::Unavailable,
+        "the match sleeps, and no node wakes it now; try again",
+    )
+}
+
+fn unreadable(why: impl std::fmt::Display) -> Refusal {
+    Refusal::new(ErrorCode::Internal, format!("its state cannot be read: {why}"))
+}

@@ -1,0 +1,391 @@
+//! Matches that sleep. Like a parked match, a sleeper has no owner, and waking it is one compare-and-swap ([`Store::swap_and_read`]).
+//!
+//! Invariants: a match falls asleep in the transaction that saves it, so its newest save or image is its whole state. It has a row in
+//! `sleepers` exactly while it sleeps; a trigger deletes that. A node of 0.4.0 takes it for a parked match without an image, and leaves it.
+
+use std::collections::BTreeSet;
+
+use rookery_boxed::boxed;
+use rookery_protocol::{Digest, MatchId, PlayerId};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::images::{self, ImageSave};
+use super::matches::row::{PARKED_GENERATION, SLEEPING_OWNER};
+use super::matches::{Configuration, MatchRow, columns, match_row};
+use super::personal::marks::in_list;
+use super::saves::{self, Save};
+use super::sql::{Arg, Row, Sql, Transaction, args};
+use super::{Store, StoreError, pairs, transact};
+
+/// After so many failures to wake a match, its timers no longer try. The pause after the first is a minute, and it doubles.
+pub const WAKE_TRIES_MAX: u64 = 5;
+
+/// A match that is to sleep.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Sleep {
+    pub id: MatchId,
+    /// The configuration under which it was frozen.
+    pub from: Configuration,
+    pub state: SleepState,
+    pub players: Vec<PlayerId>,
+    pub label: Vec<(String, String)>,
+    pub wakes_in_ms: Option<u64>,
+}
+
+/// The state of a sleeper, under the epoch after that of [`Sleep::from`].
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum SleepState {
+    Saved(Save),
+    Image(ImageSave),
+}
+
+/// A sleeping match, without its state. Times are those of the database.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct SleeperRow {
+    pub row: MatchRow,
+    pub slept_at_ms: u64,
+    pub wake_at_ms: Option<u64>,
+    pub region: Option<String>,
+    pub players: Vec<PlayerId>,
+    pub label: Vec<(String, String)>,
+    pub failures: u64,
+    /// Why it did not wake at the last try.
+    pub trouble: Option<String>,
+    /// The version that it gets when it wakes, and whether without precautions.
+    pub upgrade: Option<(Digest, bool)>,
+}
+
+/// A sleeper whose time has come.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DueSleeper {
+    pub id: MatchId,
+    pub region: Option<String>,
+    pub late_ms: u64,
+}
+
+/// A live match in which a player has had a seat.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct PlayedMatch {
+    pub row: MatchRow,
+    /// Its label, if it sleeps and the player still has the seat.
+    pub seated_label: Option<Vec<(String, String)>>,
+}
+
+/// How many matches sleep, and how many of them did not wake at the last try.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct SleeperCount {
+    pub all: u64,
+    pub troubled: u64,
+}
+
+/// Each row `[id, epoch, time until it wakes, players, label]`.
+const WRITE: Sql = Sql {
+    sqlite: "insert into sleepers (match_id, slept_at, wake_at, region, players, label, failures)
+             select m.id, c.now_ms, c.now_ms + (r.value ->> 2), $2, r.value ->> 3, r.value ->> 4, 0
+             from json_each($1) as r cross join matches m on m.id = r.value ->> 0, clock c
+             where m.epoch = r.value ->> 1 and +m.owner = '_asleep_' and +m.ended_at is null
+             on conflict do nothing returning match_id",
+    postgres: "insert into sleepers (match_id, slept_at, wake_at, region, players, label, failures)
+               select m.id, (select now_ms from clock), (select now_ms from clock) + (r.v ->> 2)::bigint, $2, r.v ->> 3, r.v ->> 4, 0
+               from jsonb_array_elements($1::jsonb) as r (v),
+                   lateral (select id, epoch, owner, ended_at from matches where id = r.v ->> 0 offset 0) as m
+               where m.epoch = (r.v ->> 1)::bigint and m.owner = '_asleep_' and m.ended_at is null
+               on conflict do nothing returning match_id",
+};
+
+const LEAVE_QUICK_PLAY: Sql = in_list!(
+    "update matches set quick_key = null where id",
+    "and quick_key || '' is not null"
+);
+
+/// A consistent zone wakes from its state, and then writes a new base.
+const DROP_JOURNALS: Sql = in_list!("delete from journals where match_id");
+
+macro_rules! select_sleepers {
+    ($sleepers:literal, $matches:literal) => {
+        concat!(
+            "select ",
+            columns!(),
+            ", s.slept_at, s.wake_at, s.region, s.players, s.label, s.failures, s.trouble, u.digest as upgrade, u.is_forced from ",
+            $sleepers,
+            $matches,
+            " left join sleeper_upgrades u on u.module = m.module and u.ordered_at >= s.slept_at and u.digest <> m.digest order by m.id"
+        )
+    };
+}
+
+macro_rules! sleepers {
+    ($sqlite:literal, $postgres:literal) => {
+        Sql {
+            sqlite: select_sleepers!($sqlite, " cross join matches m on m.id = s.match_id"),
+            postgres: select_sleepers!(
+                $postgres,
+                " cross join lateral (select * from matches where id = s.match_id offset 0) as m"
+            ),
+        }
+    };
+    ($both:literal) => {
+        sleepers!($both, $both)
+    };
+}
+
+const READ: Sql = sleepers!(
+    "json_each($1) as r cross join sleepers s on s.match_id = r.value",
+    "jsonb_array_elements_text($1::jsonb) as r (id) cross join lateral (select * from sleepers where match_id = r.id offset 0) as s"
+);
+const LIST: Sql = sleepers!("(select * from sleepers where match_id > $1 order by match_id limit $2) as s");
+const LIST_TROUBLED: Sql =
+    sleepers!("(select * from sleepers where trouble is not null and match_id > $1 order by match_id limit $2) as s");
+
+const DUE: Sql = Sql::both(
+    "select match_id, region, (select now_ms from clock) - wake_at as late from sleepers
+     where wake_at is not null and wake_at <= (select now_ms from clock) + $1 order by wake_at limit $2",
+);
+
+const COUNT: Sql = Sql::both(
+    "select (select count(*) from sleepers) as sleepers, (select count(*) from sleepers where trouble is not null) as troubled",
+);
+
+/// $3 is 1 if the failure counts. A timer that is far away stays as it is.
+const NOTE_FAILURE: Sql = Sql::both(
+    "update sleepers set failures = failures + $3, trouble = $2, wake_at = case
+         when wake_at > (select now_ms from clock) + 60000 then wake_at
+         when wake_at is not null and failures + $3 < $4 then (select now_ms from clock) + 60000 * (1 << cast(failures as integer))
+     end where match_id = $1",
+);
+
+const ORDER_UPGRADE: Sql = Sql::both(
+    "insert into sleeper_upgrades (module, digest, is_forced, ordered_at) values ($1, $2, $3, (select now_ms from clock))
+     on conflict (module) do update set digest = excluded.digest, is_forced = excluded.is_forced, ordered_at = excluded.ordered_at",
+);
+
+const COUNT_BEHIND: Sql = Sql::both(
+    "select count(*) as behind from matches where owner = '_asleep_' and ended_at is null and module = $1 and digest <> $2",
+);
+
+/// The matches wake, and find that the player is banned or erased.
+pub(crate) const ROUSE: Sql = Sql::both(
+    "update sleepers set wake_at = (select now_ms from clock)
+     where match_id in (select match_id from match_players where player = $1) and players like '%' || $1 || '%'",
+);
+
+const COUNT_OF_PLAYER: Sql = Sql::both(
+    "select count(*) as sleepers from (
+         select p.match_id from match_players p
+         where p.player = $1 and (select players from sleepers s where s.match_id = p.match_id) like '%' || $1 || '%'
+         union select id from matches where creator = $1 and ended_at is null and owner || '' = '_asleep_') as own",
+);
+
+const PLAYED: Sql = Sql::both(concat!(
+    "select ",
+    columns!(),
+    ", (select label from sleepers s where s.match_id = m.id and s.players like '%' || $1 || '%') as label
+     from matches m where m.id in (
+         select p.match_id from match_players p where p.player = $1 and p.match_id < $2
+             and (select ended_at is null and kind = 'match' and $3 in ('', module) from matches where id = p.match_id)
+         order by p.match_id desc limit $4)
+     order by m.id desc"
+));
+
+#[boxed]
+impl Store {
+    /// Puts those of these matches to sleep whose rows still equal `from`, in one transaction, and returns them.
+    #[near]
+    pub async fn sleep_matches(
+        &self,
+        sleeps: &[Sleep],
+        region: Option<String>,
+    ) -> Result<BTreeSet<MatchId>, StoreError> {
+        let work = async |transaction: &mut Transaction| fall_asleep(transaction, sleeps, region.as_deref()).await;
+        match sleeps.iter().any(|sleep| matches!(sleep.state, SleepState::Image(_))) {
+            true => {
+                self.large("sleep_matches", Box::pin(transact(&self.inner.database, work)))
+                    .await
+            }
+            false => self.write("sleep_matches", work).await,
+        }
+    }
+
+    /// Those of these matches that sleep.
+    #[near]
+    pub async fn read_sleepers(&self, ids: &[MatchId]) -> Result<Vec<SleeperRow>, StoreError> {
+        let rows = self.read("read_sleepers", &READ, vec![Arg::list(ids)]).await?;
+        rows.iter().map(sleeper_row).collect()
+    }
+
+    /// The sleepers after this id, ordered by id.
+    pub async fn list_sleepers(&self, after: Option<MatchId>, limit: u32) -> Result<Vec<SleeperRow>, StoreError> {
+        self.page_of_sleepers(&LIST, after, limit).await
+    }
+
+    /// The same of those that did not wake at the last try.
+    pub async fn list_troubled_sleepers(
+        &self,
+        after: Option<MatchId>,
+        limit: u32,
+    ) -> Result<Vec<SleeperRow>, StoreError> {
+        self.page_of_sleepers(&LIST_TROUBLED, after, limit).await
+    }
+
+    async fn page_of_sleepers(
+        &self,
+        sql: &Sql,
+        after: Option<MatchId>,
+        limit: u32,
+    ) -> Result<Vec<SleeperRow>, StoreError> {
+        let after = after.map(|id| id.to_string()).unwrap_or_default();
+        let rows = self.read("read_sleepers", sql, args![after, limit]).await?;
+        rows.iter().map(sleeper_row).collect()
+    }
+
+    /// The sleepers that have something to do within this time, the earliest first.
+    pub async fn due_sleepers(&self, within_ms: u64, limit: u32) -> Result<Vec<DueSleeper>, StoreError> {
+        let due = |row: &Row| {
+            Ok(DueSleeper {
+                id: row.parse("match_id")?,
+                region: row.get("region")?,
+                late_ms: row.get::<i64>("late")?.max(0) as u64,
+            })
+        };
+        let rows = self.read("read_sleepers", &DUE, args![within_ms, limit]).await?;
+        rows.iter().map(due).collect()
+    }
+
+    pub async fn count_sleepers(&self) -> Result<SleeperCount, StoreError> {
+        let rows = self.read("count_matches", &COUNT, args![]).await?;
+        let row = rows.first().ok_or(StoreError::Damaged { column: "sleepers" })?;
+        Ok(SleeperCount {
+            all: row.unsigned("sleepers")?,
+            troubled: row.unsigned("troubled")?,
+        })
+    }
+
+    /// How many sleeping matches a player has created, or has a seat in.
+    #[near]
+    pub async fn count_sleepers_of(&self, player: PlayerId) -> Result<u64, StoreError> {
+        let rows = self
+            .read("count_matches", &COUNT_OF_PLAYER, args![player.to_string()])
+            .await?;
+        rows.first().map_or(Ok(0), |row| row.unsigned("sleepers"))
+    }
+
+    /// Notes why a match did not wake, and puts its timers off. Only a failure that `is_lasting` counts towards [`WAKE_TRIES_MAX`].
+    #[near]
+    pub async fn note_wake_failure(&self, id: MatchId, why: String, is_lasting: bool) -> Result<(), StoreError> {
+        let args = args![
+            id.to_string(),
+            why.replace('\0', " "),
+            i64::from(is_lasting),
+            WAKE_TRIES_MAX
+        ];
+        let work = async |transaction: &mut Transaction| transaction.change(&NOTE_FAILURE, args).await.map(drop);
+        self.write("sleep_matches", work).await
+    }
+
+    /// Has the matches of a module that sleep now upgraded when they wake. Returns how many have another version.
+    pub async fn order_sleeper_upgrade(&self, module: &str, to: Digest, is_forced: bool) -> Result<u64, StoreError> {
+        self.write_sleeper_upgrade(module.to_owned(), to, is_forced).await?;
+        let counting = self
+            .inner
+            .database
+            .large_rows(&COUNT_BEHIND, args![module, to.to_string()]);
+        let rows = self.large("count_matches", Box::pin(counting)).await?;
+        rows.first().map_or(Ok(0), |row| row.unsigned("behind"))
+    }
+
+    #[near]
+    async fn write_sleeper_upgrade(&self, module: String, to: Digest, is_forced: bool) -> Result<(), StoreError> {
+        let args = args![module, to.to_string(), i64::from(is_forced)];
+        let work = async |transaction: &mut Transaction| transaction.change(&ORDER_UPGRADE, args).await.map(drop);
+        self.write("sleep_matches", work).await
+    }
+
+    /// The live matches before this id in which a player has had a seat, the newest first, without zones.
+    #[near]
+    pub async fn played_matches(
+        &self,
+        player: PlayerId,
+        module: Option<String>,
+        before: Option<MatchId>,
+        limit: u32,
+    ) -> Result<Vec<PlayedMatch>, StoreError> {
+        let before = before.unwrap_or(MatchId::from_u128(u128::MAX)).to_string();
+        let args = args![player.to_string(), before, module.unwrap_or_default(), limit];
+        let played = |row: &Row| {
+            Ok(PlayedMatch {
+                row: match_row(row)?,
+                seated_label: row.get::<Option<String>>("label")?.as_deref().map(label).transpose()?,
+            })
+        };
+        self.read("list_matches", &PLAYED, args)
+            .await?
+            .iter()
+            .map(played)
+            .collect()
+    }
+}
+
+async fn fall_asleep(
+    transaction: &mut Transaction,
+    sleeps: &[Sleep],
+    region: Option<&str>,
+) -> Result<BTreeSet<MatchId>, StoreError> {
+    let swaps = sleeps
+        .iter()
+        .map(|sleep| pairs::giving_up(sleep.id, &sleep.from, SLEEPING_OWNER, PARKED_GENERATION));
+    transaction.rows(&pairs::SWAP, vec![Arg::list(swaps)]).await?;
+    let rows = Arg::list(sleeps.iter().map(|sleep| {
+        let players = Vec::from_iter(sleep.players.iter().map(PlayerId::to_string)).join(" ");
+        (
+            sleep.id,
+            sleep.from.epoch + 1,
+            sleep.wakes_in_ms,
+            players,
+            json!(sleep.label).to_string(),
+        )
+    }));
+    let written = transaction.rows(&WRITE, args![rows, region]).await?;
+    let asleep: BTreeSet<MatchId> = written
+        .iter()
+        .map(|row| row.parse("match_id"))
+        .collect::<Result<_, _>>()?;
+    let mut states = Vec::new();
+    for sleep in sleeps.iter().filter(|sleep| asleep.contains(&sleep.id)) {
+        match &sleep.state {
+            SleepState::Saved(save) => states.push(save.clone()),
+            SleepState::Image(image) => _ = images::write(transaction, image).await?,
+        }
+    }
+    transaction.rows(&saves::WRITE, saves::arguments(&states)).await?;
+    transaction.change(&LEAVE_QUICK_PLAY, vec![Arg::list(&asleep)]).await?;
+    transaction.change(&DROP_JOURNALS, vec![Arg::list(&asleep)]).await?;
+    Ok(asleep)
+}
+
+fn sleeper_row(row: &Row) -> Result<SleeperRow, StoreError> {
+    let damaged = |column| StoreError::Damaged { column };
+    let players = row.get::<String>("players")?;
+    let players = players.split_whitespace().map(str::parse).collect::<Result<_, _>>();
+    let upgrade = row
+        .get::<Option<String>>("upgrade")?
+        .map(|digest| digest.parse())
+        .transpose();
+    Ok(SleeperRow {
+        row: match_row(row)?,
+        slept_at_ms: row.unsigned("slept_at")?,
+        wake_at_ms: row.unsigned_opt("wake_at")?,
+        region: row.get("region")?,
+        players: players.map_err(|_| damaged("players"))?,
+        label: label(&row.get::<String>("label")?)?,
+        failures: row.unsigned("failures")?,
+        trouble: row.get("trouble")?,
+        upgrade: upgrade
+            .map_err(|_| damaged("upgrade"))?
+            .zip(row.unsigned_opt("is_forced")?.map(|is| is != 0)),
+    })
+}
+
+fn label(json: &str) -> Result<Vec<(String, String)>, StoreError> {
+    serde_json::from_str(json).map_err(|_| StoreError::Damaged { column: "label" })
+}

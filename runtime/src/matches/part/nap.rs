@@ -1,0 +1,80 @@
+//! The host's part of a match that sleeps. Its clock goes on with the wall clock, while its ticks and repeating timers pause.
+//!
+//! Invariant: only a stored part has a [`Nap`], until the signal that wakes the match. So the time has passed for whoever continues the
+//! match from that part, also after a crash.
+
+use serde::{Deserialize, Serialize};
+
+use super::{HostPart, TIME_MS_MAX};
+use crate::matches::output::Body;
+use crate::matches::ring::Ring;
+
+/// A client may lack outputs from this long before its seat was marked as away.
+const NOTICED_WITHIN_MS: u64 = 60_000;
+
+/// What a sleeping match must know when it wakes. Times are those of the match.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Nap {
+    pub since_ms: u64,
+    /// The timers that pause.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pausing: Vec<u32>,
+    /// Since when nobody has had a seat.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub empty_since_ms: Option<u64>,
+}
+
+/// What a call of `save` has said of the match's timers, by cancelling and setting them. Neither takes effect.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TimerNotes {
+    /// Those that it has cancelled: they repeat, and pause while the match sleeps.
+    pub pausing: Vec<u32>,
+    /// It has set one: the saved state lacks the code that waits for it.
+    pub has_unsaved: bool,
+}
+
+impl HostPart {
+    /// Set from when a sleeping match is loaded until it is told that it has woken.
+    pub fn nap(&self) -> Option<&Nap> {
+        self.nap.as_deref()
+    }
+
+    /// The first timer that does not pause: when it is due, and its id. `pausing` is sorted.
+    pub fn next_timer_except(&self, pausing: &[u32]) -> Option<(u64, u32)> {
+        let waking = self.timers.ids().filter(|id| pausing.binary_search(id).is_err());
+        waking.filter_map(|id| Some((self.timers.due_ms(id)?, id))).min()
+    }
+
+    /// This part as a sleeping match stores it. It wakes as if it had slept for `skip_ms` longer.
+    pub fn asleep(&self, nap: Nap, skip_ms: u64) -> HostPart {
+        let mut part = self.clone();
+        part.now_ms = part.now_ms.max(nap.since_ms);
+        part.start.unix_start_ms = part.start.unix_start_ms.saturating_sub(skip_ms);
+        part.drop_expired_forwards();
+        // A returning player gets all else with the full view.
+        let may_be_missed =
+            |at_ms: u64| (part.first_away_since_ms()).is_none_or(|away_ms| at_ms + NOTICED_WITHIN_MS >= away_ms);
+        let has_messages =
+            (part.ring.iter()).any(|output| matches!(output.body, Body::Data { .. }) && may_be_missed(output.at_ms));
+        if part.human_count() == 0 || !has_messages {
+            part.ring = Ring::starting_after(part.last_seq());
+        }
+        part.nap = Some(Box::new(nap));
+        part
+    }
+
+    /// Sets the clock of a sleeping match forward to this time of day.
+    pub(super) fn sleep_until(&mut self, unix_ms: u64) {
+        let Some(nap) = &self.nap else { return };
+        let slept_ms = unix_ms
+            .min(TIME_MS_MAX)
+            .saturating_sub(self.start.unix_start_ms + self.now_ms);
+        for id in &nap.pausing {
+            let due_ms = self.timers.due_ms(*id);
+            self.timers
+                .put(*id, due_ms.map(|due_ms| due_ms.saturating_add(slept_ms)));
+        }
+        self.now_ms += slept_ms;
+        self.last_tick_ms += slept_ms;
+    }
+}
