@@ -1,13 +1,15 @@
 -- Matches that sleep: docs/internals/sleep.md.
 
--- A row for each match whose owner is `_asleep_`. Its state is in `saves` or `images`. `players` has the ids of those with a seat, and
--- `label` is JSON. `failures` counts the tries to wake it that have failed, and `trouble` says why the last one did.
+-- A row for each match whose owner is `_asleep_`. Its state is in `saves` or `images`. `players` has the ids of those with a seat,
+-- `awaited` of those whom quick play and queues lead back to it, and `label` is JSON.
+-- `failures` counts the tries to wake it that have failed, and `trouble` says why the last one did.
 create table sleepers (
     match_id text primary key references matches (id) on delete cascade,
     slept_at bigint not null,
     wake_at  bigint,
     region   text,
     players  text not null,
+    awaited  text not null,
     label    text not null,
     failures bigint not null,
     trouble  text

@@ -55,6 +55,7 @@ mod cluster {
     mod settings;
     mod shipping;
     mod shortcuts;
+    mod sleeping;
     mod slow;
     mod sockets;
     mod sprint;

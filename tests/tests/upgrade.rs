@@ -27,5 +27,6 @@ mod upgrade {
     mod scripts;
     mod secrets;
     mod sign_ins;
+    mod sleeping;
     mod worlds;
 }

@@ -6,6 +6,7 @@
 //     --lives 2000       the lives of each seed, except with --short
 //     --at-once 108      the lives of a wave, at most
 //     --client DIR       another clients/typescript, such as the released one
+//     --sleep            the matches are stored, and fall asleep as soon as nobody is connected
 //     --short            the form of the tests: a dev build, short leases, and one life for each fault and stage
 
 import { writeFileSync } from "node:fs";
@@ -21,7 +22,7 @@ import { readOptions } from "./rig/options.mjs";
 import { Site, say } from "./rig/site.mjs";
 
 const numbers = { lives: [2000, CELLS, 100_000], "at-once": [2 * CELLS, CELLS / 3, 1000] };
-const options = readOptions({ numbers, flags: ["short"], folders: ["client"], isSeeded: true });
+const options = readOptions({ numbers, flags: ["short", "sleep"], folders: ["client"], isSeeded: true });
 if (options.short) options.lives = CELLS;
 const client = await loadClient(options.client);
 const games = await buildDuel(options);

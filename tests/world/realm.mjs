@@ -8,6 +8,7 @@
 //     --bots 100                the players, except with --short
 //     --faults 3                the faults of nodes and the database in a run, except with --short
 //     --without-consistent      plays without the key, and fails unless it finds doubled items in each setup
+//     --sleep                   zones fall asleep as soon as they are alone, and are put to sleep under their players all the time
 //     --short                   the form of the tests: a dev build, 30 bots, two faults, and both setups at once
 //
 //     scripts/chaos realm --doors [OPTION...]

@@ -14,6 +14,7 @@ interface State {
     lines: { text: string; is_error: boolean; count: number }[];
   };
   has_bot: boolean;
+  sleeps: boolean;
   /** The page's path. */
   start: string;
   nodes: { name: string; url: string; is_ready: boolean; owns: number; backs: number }[];
@@ -92,7 +93,7 @@ function showLog(lines: State["board"]["lines"]): void {
 }
 
 function show(next: State): void {
-  const [before, { board, nodes, has_bot, start }] = [state?.board, next];
+  const [before, { board, nodes, has_bot, sleeps, start }] = [state?.board, next];
   if (!state) startPlayground(nodes[0].url);
   state = next;
   // There is no page until the first module is live.
@@ -107,6 +108,7 @@ function show(next: State): void {
   showFault([...new Set(board.faults.filter(Boolean))].join("\n"));
   find<HTMLAnchorElement>("#another").href = start;
   find("#add-bot").hidden = !has_bot;
+  find("#sleep").hidden = !sleeps;
   find("#remove-bots").hidden = bots.length === 0;
 }
 
@@ -115,6 +117,11 @@ Object.assign(window, { rookeryAdopt: adopt });
 find("#add-bot").addEventListener("click", addBot);
 find("#remove-bots").addEventListener("click", removeBots);
 find("#restart").addEventListener("click", () => fetch("/dev/restart", { method: "POST" }));
+find("#sleep").addEventListener("change", ({ target }) => {
+  const choice = target as HTMLSelectElement;
+  fetch(`/dev/sleep/${choice.value}`, { method: "POST" });
+  choice.value = "";
+});
 
 async function keepAsking<T>(path: string, everyMs: number, use: (answer: T) => void): Promise<void> {
   for (;;) {

@@ -51,6 +51,7 @@ declare namespace Api {
     local?: { name: string; health: number; isolated: boolean; keys: number; keys_soft: number; keys_hard: number };
     sources: { source: string; kind: string; last_error: string | null }[];
     refused?: { address: string; why: string; last_ms: number }[];
+    resting?: { parked: number; sleeping: number; unwakeable: number };
     silent?: { name: string; silent_ms: number; stranded: number; left_ms: number }[];
     differing?: { key: string; nodes: string[][] }[];
   };
@@ -86,6 +87,8 @@ declare namespace Api {
     waits?: string;
     unsaved?: string;
     saved_as_images?: string;
+    awake?: string;
+    sleep?: { since: number; wakes_at: number | null; upgrades_to: string | null; trouble: string | null };
     outcome?: unknown;
     reason?: string;
     failures?: Failure[];

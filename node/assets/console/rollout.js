@@ -85,6 +85,7 @@ export class Rollout {
       for (const until = Date.now() + this.#options.waitMs; Date.now() < until && !this.#mustStop; ) await sleep(100);
       await this.#check();
     }
+    if (!this.#mustStop) await call("POST", "sleeping/upgrade", { json: { module: this.target.name, to: this.target.digest } });
   }
 
   async #live() {
@@ -92,7 +93,7 @@ export class Rollout {
     let cursor;
     do {
       /** @type {Api.MatchPage} */
-      const page = await call("GET", withQuery("matches", { module: this.target.name, limit: 1000, cursor }));
+      const page = await call("GET", withQuery("matches", { module: this.target.name, sleeping: "none", limit: 1000, cursor }));
       all.push(...page.matches);
       cursor = page.cursor;
     } while (cursor);

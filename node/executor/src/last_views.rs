@@ -129,6 +129,7 @@ mod tests {
         let id = |number| MatchId::from_parts(1, number);
         let ended = |bytes, grace_ms| EndedMatch {
             head: MatchHead {
+                keeps_seats: false,
                 module: "duel".into(),
                 codec: PayloadCodec::Json,
                 tick_hz: 0,

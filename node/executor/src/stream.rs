@@ -536,6 +536,7 @@ mod tests {
 
     fn frame(stream: &mut Stream) -> Option<DownFrame> {
         let head = Arc::new(MatchHead {
+            keeps_seats: false,
             module: "m".into(),
             codec: rookery_protocol::client::PayloadCodec::Json,
             tick_hz: 0,

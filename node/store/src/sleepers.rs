@@ -29,6 +29,8 @@ pub struct Sleep {
     pub from: Configuration,
     pub state: SleepState,
     pub players: Vec<PlayerId>,
+    /// Those whom quick play and queues lead back to it.
+    pub awaited: Vec<PlayerId>,
     pub label: Vec<(String, String)>,
     pub wakes_in_ms: Option<u64>,
 }
@@ -79,15 +81,15 @@ pub struct SleeperCount {
     pub troubled: u64,
 }
 
-/// Each row `[id, epoch, time until it wakes, players, label]`.
+/// Each row `[id, epoch, time until it wakes, players, label, awaited]`.
 const WRITE: Sql = Sql {
-    sqlite: "insert into sleepers (match_id, slept_at, wake_at, region, players, label, failures)
-             select m.id, c.now_ms, c.now_ms + (r.value ->> 2), $2, r.value ->> 3, r.value ->> 4, 0
+    sqlite: "insert into sleepers (match_id, slept_at, wake_at, region, players, label, awaited, failures)
+             select m.id, c.now_ms, c.now_ms + (r.value ->> 2), $2, r.value ->> 3, r.value ->> 4, r.value ->> 5, 0
              from json_each($1) as r cross join matches m on m.id = r.value ->> 0, clock c
              where m.epoch = r.value ->> 1 and +m.owner = '_asleep_' and +m.ended_at is null
              on conflict do nothing returning match_id",
-    postgres: "insert into sleepers (match_id, slept_at, wake_at, region, players, label, failures)
-               select m.id, (select now_ms from clock), (select now_ms from clock) + (r.v ->> 2)::bigint, $2, r.v ->> 3, r.v ->> 4, 0
+    postgres: "insert into sleepers (match_id, slept_at, wake_at, region, players, label, awaited, failures)
+               select m.id, (select now_ms from clock), (select now_ms from clock) + (r.v ->> 2)::bigint, $2, r.v ->> 3, r.v ->> 4, r.v ->> 5, 0
                from jsonb_array_elements($1::jsonb) as r (v),
                    lateral (select id, epoch, owner, ended_at from matches where id = r.v ->> 0 offset 0) as m
                where m.epoch = (r.v ->> 1)::bigint and m.owner = '_asleep_' and m.ended_at is null
@@ -186,6 +188,16 @@ const PLAYED: Sql = Sql::both(concat!(
              and (select ended_at is null and kind = 'match' and $3 in ('', module) from matches where id = p.match_id)
          order by p.match_id desc limit $4)
      order by m.id desc"
+));
+
+const AWAITING: Sql = Sql::both(concat!(
+    "select ",
+    columns!(),
+    " from matches m where m.id in (
+         select p.match_id from match_players p where p.player = $1
+             and (select ended_at is null and kind = 'match' and module = $2 from matches where id = p.match_id)
+             and coalesce((select awaited from sleepers s where s.match_id = p.match_id), $1) like '%' || $1 || '%'
+         order by p.match_id desc limit $3)"
 ));
 
 #[boxed]
@@ -301,6 +313,20 @@ impl Store {
         self.write("sleep_matches", work).await
     }
 
+    /// The newest live matches of a module in which a player has had a seat, without the sleepers that do not await them.
+    #[near]
+    pub async fn matches_awaiting(
+        &self,
+        player: PlayerId,
+        module: String,
+        limit: u32,
+    ) -> Result<Vec<MatchRow>, StoreError> {
+        let rows = self
+            .read("list_matches", &AWAITING, args![player.to_string(), module, limit])
+            .await?;
+        rows.iter().map(match_row).collect()
+    }
+
     /// The live matches before this id in which a player has had a seat, the newest first, without zones.
     #[near]
     pub async fn played_matches(
@@ -335,14 +361,16 @@ async fn fall_asleep(
         .iter()
         .map(|sleep| pairs::giving_up(sleep.id, &sleep.from, SLEEPING_OWNER, PARKED_GENERATION));
     transaction.rows(&pairs::SWAP, vec![Arg::list(swaps)]).await?;
+    let ids = |players: &[PlayerId]| Vec::from_iter(players.iter().map(PlayerId::to_string)).join(" ");
     let rows = Arg::list(sleeps.iter().map(|sleep| {
-        let players = Vec::from_iter(sleep.players.iter().map(PlayerId::to_string)).join(" ");
+        let (players, label) = (ids(&sleep.players), json!(sleep.label).to_string());
         (
             sleep.id,
             sleep.from.epoch + 1,
             sleep.wakes_in_ms,
             players,
-            json!(sleep.label).to_string(),
+            label,
+            ids(&sleep.awaited),
         )
     }));
     let written = transaction.rows(&WRITE, args![rows, region]).await?;

@@ -58,6 +58,9 @@ pub const GRACE_MS_MAX: u32 = 24 * 60 * 60 * 1_000;
 /// The longest grace period in a match that sleeps: a leap year.
 pub const LONG_GRACE_MS_MAX: u64 = 366 * GRACE_MS_MAX as u64;
 
+/// A game that keeps seats for longer is played in several matches at once, such as chess by mail.
+const SHORT_GRACE_MS_MAX: u32 = 300_000;
+
 /// Replaces `grace-ms`, whose 32 bits end at 49 days. That field then has its largest value, which a node of 0.4.0 refuses.
 const LONG_GRACE_KEY: &str = "long-grace-ms";
 const SLEEP_KEY: &str = "sleep-after-ms";
@@ -168,9 +171,14 @@ impl Manifest {
         long.and_then(|ms| ms.parse().ok()).unwrap_or(self.grace_ms.into())
     }
 
+    /// Whether quick play and queues lead a player back to a seat that they have. Otherwise a search means another match.
+    pub fn leads_back(&self) -> bool {
+        self.comes_back() || self.grace_ms <= SHORT_GRACE_MS_MAX
+    }
+
     /// Whether a seat outlives its player's session: the match sleeps, and has a grace period of over five minutes.
     pub fn has_lasting_seats(&self) -> bool {
-        self.grace_ms > 300_000 && self.sleep_after_ms().is_some()
+        self.grace_ms > SHORT_GRACE_MS_MAX && self.sleep_after_ms().is_some()
     }
 
     /// How far watchers and replays stay behind the running match.

@@ -12,8 +12,8 @@ endpoints.studio = { private = true }
 endpoints.test = { private = true, timeout = "30s", at_once = 256 }
 `;
 
-/** @param {{ binary: string, logs: string }} options */
-export async function buildDuel({ binary, logs }) {
+/** @param {{ binary: string, logs: string, sleep?: boolean }} options */
+export async function buildDuel({ binary, logs, sleep }) {
   say(`building the game; the logs are in ${logs}`);
   const { dir } = new Site(logs);
   const [source, built, config, compiled] = ["duel.ts", "duel.wasm", "world.toml", "compiled"].map((name) => join(dir, name));
@@ -22,6 +22,7 @@ export async function buildDuel({ binary, logs }) {
   mkdirSync(compiled);
   // 0.3.0 refuses a manifest with keys that it does not know.
   const keys = (await command(binary, "--version")).stdout.includes(" 0.3.0") ? {} : { comeBack: true };
+  if (sleep) Object.assign(keys, { durability: "stored", sleepAfterMs: 1 });
   const modules = [];
   for (const version of ["1.0.0", "2.0.0"]) {
     writeFileSync(join(dir, "edition.ts"), `export const EDITION = ${JSON.stringify({ version, graceMs: GRACE_MS, ...keys })};\n`);

@@ -2,7 +2,7 @@
 // safety. game.mjs builds it beside a copy of the template.
 
 import type { Context, Player, Seat, Signal } from "rookery";
-import { VERSION } from "./edition.ts";
+import { EDITION } from "./edition.ts";
 import Zone from "./match.ts";
 import type { Offer, Thing, Walker } from "./shared/state.ts";
 import type { Types } from "./shared/types.ts";
@@ -14,7 +14,7 @@ export { gates } from "./match.ts";
 const DUNGEONS = 6;
 
 export default class Audited extends Zone {
-  static manifest = { ...Zone.manifest, version: VERSION, graceMs: 1500 };
+  static manifest = { ...Zone.manifest, ...EDITION, graceMs: 1500 };
 
   spawned: Thing[] = [];
   doors = 0;

@@ -14,6 +14,7 @@ const AWAY_MS = /** @type {const} */ ([1000, 7000]);
 const DOWN_MS = /** @type {const} */ ([0, 2500]);
 const OPERATOR_MS = /** @type {const} */ ([1000, 4000]);
 const TRAPS_MS = 1500;
+const SLEEP_EVERY_MS = /** @type {const} */ ([50, 400]);
 const ASK_MS = 5000;
 /** The next fault waits so long for the zones to run. */
 const RECOVERY_MS = 15_000;
@@ -25,6 +26,8 @@ export class Director {
   story = [];
   /** @type {Set<string>} The kinds of the operator's acts that have not succeeded yet. */
   undone;
+  /** How many orders to sleep have succeeded. None are given unless `undone` has the kind. */
+  sleeps = 0;
   #beganMs = performance.now();
 
   /**
@@ -45,7 +48,18 @@ export class Director {
     const faults = this.#breakThings(random.fork("faults"), count).finally(() => {
       isOver = true;
     });
-    await Promise.all([faults, this.#operate(random.fork("operator"), () => isOver)]);
+    const lulling = this.undone.has("sleep") && this.#lull(random.fork("sleep"), () => isOver);
+    await Promise.all([faults, lulling, this.#operate(random.fork("operator"), () => isOver)]);
+  }
+
+  /** @type {(random: Random, isOver: () => boolean) => Promise<void>} So doors, letters and faults meet zones that fall asleep and wake. */
+  async #lull(random, isOver) {
+    const ask = (/** @type {Zone} */ { match }) => this.cluster.any(random).ask("POST", `matches/${match}/sleep`, {}, ASK_MS);
+    while (!isOver()) {
+      await sleep(random.between(...SLEEP_EVERY_MS));
+      const asked = await Promise.allSettled(this.watch.zones.map(async (zone) => ask(zone)));
+      this.sleeps += asked.filter(({ status }) => status === "fulfilled").length;
+    }
   }
 
   /** @type {(random: Random, count: number) => Promise<void>} */
@@ -118,6 +132,7 @@ export class Director {
       move: ["move", { to: random.pick(cluster.nodes.filter((node) => node.name !== owner))?.name }],
       upgrade: ["upgrade", { to: VERSIONS.find((other) => other !== version) }],
       end: ["end", {}],
+      sleep: ["sleep", {}],
       trap: ["signal", { data: { trapsMs: TRAPS_MS } }],
     }[kind];
     await cluster.any(random).ask("POST", `matches/${match}/${route}`, body, ASK_MS);

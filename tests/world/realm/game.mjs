@@ -19,8 +19,8 @@ export const RULES = await import(`data:text/javascript,${encodeURIComponent(cod
 
 /** @typedef {{ config: string, modules: Buffer[], compiled: string }} Game `compiled` is the folder of the nodes' shared code. */
 
-/** @type {(options: { binary: string, logs: string }, isConsistent: boolean) => Promise<Game>} */
-export async function buildRealm({ binary, logs }, isConsistent) {
+/** @type {(options: { binary: string, logs: string, sleep?: boolean }, isConsistent: boolean) => Promise<Game>} */
+export async function buildRealm({ binary, logs, sleep }, isConsistent) {
   say(`building the game; the logs are in ${logs}`);
   const { dir } = new Site(logs);
   const [source, built, config, compiled] = ["audited.ts", "audited.wasm", "world.toml", "compiled"].map((name) => join(dir, name));
@@ -38,7 +38,7 @@ export async function buildRealm({ binary, logs }, isConsistent) {
 
   const modules = [];
   for (const version of VERSIONS) {
-    writeFileSync(join(dir, "edition.ts"), `export const VERSION = "${version}";\n`);
+    writeFileSync(join(dir, "edition.ts"), `export const EDITION = ${JSON.stringify({ version, ...(sleep && { sleepAfterMs: 1 }) })};\n`);
     await command(binary, "build", source, "--out", built, "--no-compile");
     modules.push(readFileSync(built));
   }

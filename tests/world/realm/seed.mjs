@@ -50,6 +50,7 @@ export async function playSeed(seed, setup, site, { client, game, options }) {
   const director = new Director(cluster, store, watch);
   // Without the key a failed `leave` leaves its hero behind, which would double items without any crash.
   if (options["without-consistent"]) director.undone.delete("trap");
+  if (options.sleep) director.undone.add("sleep");
   await director.play(random, options.faults);
   crowd.mood = "still";
   const sinceMs = performance.now();
@@ -67,10 +68,10 @@ export async function playSeed(seed, setup, site, { client, game, options }) {
     books = await readBooks(first, store, ++count);
   } while (count < READINGS_MAX && [...countThings(books, gift)].length > 0);
 
-  const { story, undone } = director;
+  const { story, undone, sleeps } = director;
   const crashes = cluster.nodes.flatMap(({ crashes }) => crashes);
   const seen = { samples: watch.samples, twoSeats: [...watch.twoSeats], hasRecovered: Boolean(hasRecovered), between, crashes };
-  return { bots: bots.length, gift, books, story, undone: [...undone], errors: crowd.errors, ...seen };
+  return { bots: bots.length, gift, books, story, sleeps, undone: [...undone], errors: crowd.errors, ...seen };
 }
 
 /** @type {(bots: Bot[], watch: Watch) => Promise<string[]>} Waits until each bot's page has shown a zone that has a seat for it. */

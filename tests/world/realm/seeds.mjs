@@ -15,7 +15,7 @@ import { SETUPS } from "./stage.mjs";
 /** @typedef {{ seed: number, setup: string, run?: Run, faults: Violation[] }} Played A run that has broken off has only its reason. */
 
 const numbers = { jobs: [1, 1, 16], bots: [100, 20, 100], faults: [3, 1, 100] };
-const options = readOptions({ numbers, flags: ["short", "without-consistent"], parts: SETUPS, isSeeded: true });
+const options = readOptions({ numbers, flags: ["short", "without-consistent", "sleep"], parts: SETUPS, isSeeded: true });
 if (options.short) Object.assign(options, { bots: 30, faults: 2, jobs: Math.max(options.jobs, SETUPS.length) });
 const isConsistent = !options["without-consistent"];
 const client = await loadClient();
@@ -32,7 +32,7 @@ async function play(seed, setup) {
     const done = Object.entries(activity(run)).map(([what, count]) => `${count} ${what}`);
     const lines = [
       `${title}: ${run.story.join(", ")}`,
-      `${done.join(", ")}; errors that players saw: ${frequent(run.errors) || "none"}`,
+      `${done.join(", ")}${options.sleep ? `, ${run.sleeps} ordered sleeps` : ""}; errors that players saw: ${frequent(run.errors) || "none"}`,
       // Without the key these are expected, and scripts/test must not repeat them as failures.
       ...faultLines(faults).map((line) => (isConsistent ? line : line.replace(/^FAIL /, "found "))),
     ];

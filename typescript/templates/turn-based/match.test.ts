@@ -32,3 +32,13 @@ test("a round ends even if nobody moves, also across a new version", () => {
   host.advance(5000);
   assertEqual(freeLines(host.game.state.board), freeLines(emptyBoard()));
 });
+
+test("the game waits for a player who is away, also while it sleeps", () => {
+  const { host, first, second } = table();
+  for (const seat of [first, second]) host.signal({ topic: "seat.away", seat });
+  host.sleep(24 * 3_600_000);
+  host.signal({ topic: "seat.back", seat: first });
+  assertEqual(freeLines(host.game.state.board), freeLines(emptyBoard()));
+  host.advance(20_000);
+  assertEqual(host.view(first).turn, second);
+});

@@ -1,6 +1,7 @@
-// Dots and boxes for two to four. Nothing ticks: only moves and one timer wake the match.
+// Dots and boxes for two to four. Nothing ticks: only moves and one timer wake the match. When everybody has gone it
+// sleeps in the database, and they can go on within three days.
 
-import type { Context, Manifest, Match, Player, Seat } from "rookery";
+import type { Context, Manifest, Match, Player, Seat, Signal } from "rookery";
 import { boxesAt, boxesOf, emptyBoard, freeLines } from "./shared/board.ts";
 import { State } from "./shared/state.ts";
 import { Inputs, type Types } from "./shared/types.ts";
@@ -14,7 +15,8 @@ export default class Boxes implements Match<Types> {
     name: "template-game",
     minPlayers: 2,
     maxPlayers: 4,
-    comeBack: true,
+    graceMs: 3 * 24 * 3_600_000,
+    sleepAfterMs: 30_000,
     joinsAwait: "start",
     durability: "stored",
     accepts: "namespace",
@@ -26,16 +28,25 @@ export default class Boxes implements Match<Types> {
   state = State.create({ board: emptyBoard() });
   /** The timer of the turn, or of the pause between two rounds. */
   clock = 0;
+  /** The seats of players who are not connected. */
+  away = new Set<Seat>();
 
-  join(ctx: Context<Types>, { seat, name, previousSeat }: Player): void {
-    // A player who was offline for long has a new seat, and keeps their boxes.
-    if (previousSeat) this.state.board = this.state.board.map((owner) => (owner === previousSeat ? seat : owner));
+  join(ctx: Context<Types>, { seat, name }: Player): void {
     this.state.players.set(seat, { name });
     if (this.state.players.size === 2) this.beginRound(ctx);
+    else if (this.away.has(this.state.turn)) this.giveTurn(ctx, this.state.turn);
+  }
+
+  signal(ctx: Context<Types>, signal: Signal): void {
+    if (signal.topic === "seat.away") this.away.add(signal.seat);
+    else if (signal.topic === "seat.back") this.away.delete(signal.seat);
+    else return;
+    if (signal.seat === this.state.turn || this.away.has(this.state.turn)) this.giveTurn(ctx, this.state.turn);
   }
 
   leave(ctx: Context<Types>, seat: Seat): void {
     this.state.players.delete(seat);
+    this.away.delete(seat);
     if (this.state.players.size < 2) {
       this.state.turn = 0;
       clearTimeout(this.clock);
@@ -77,7 +88,9 @@ export default class Boxes implements Match<Types> {
   private giveTurn(ctx: Context<Types>, seat: Seat): void {
     this.state.turn = seat;
     clearTimeout(this.clock);
-    this.clock = ctx.after(TURN_MS, "drawAnyLine");
+    // The game waits for a player who is away, unless two others are there.
+    const waits = this.away.has(seat) && this.state.players.size - this.away.size < 2;
+    if (!waits) this.clock = ctx.after(TURN_MS, "drawAnyLine");
   }
 
   private next(): Seat {

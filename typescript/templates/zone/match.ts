@@ -35,7 +35,14 @@ export const gates = {
 } satisfies Gates;
 
 export default class Zone implements Match<Types> {
-  static manifest: Manifest = { name: "template-game", maxPlayers: 100, quickPlay: false, durability: "stored", accepts: "namespace" };
+  static manifest: Manifest = {
+    name: "template-game",
+    maxPlayers: 100,
+    quickPlay: false,
+    durability: "stored",
+    accepts: "namespace",
+    sleepAfterMs: 30_000,
+  };
   static schema = State;
   static inputs = Inputs;
 
@@ -67,7 +74,7 @@ export default class Zone implements Match<Types> {
     const { id, x, y, bag } = walkers.get(seat) as Walker;
     ctx.storageOf(id, "heroes").write(IGNORED, "hero", { zone, x, y, bag } satisfies Hero);
     walkers.delete(seat);
-    // An empty zone sleeps.
+    // An empty zone has nothing to do.
     if (walkers.size === 0) clearInterval(this.stepTimer);
   }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// The only timer: whoever is to move has thought too long.
 const TURN: u32 = 1;
-const TURN_MS: u32 = 30_000;
+const TURN_MS: u32 = 3 * 24 * 3_600_000;
 
 const ROWS: [[usize; 3]; 8] = [
     [0, 1, 2],
@@ -63,7 +63,10 @@ impl Match for Game {
             .players(2..=2)
             .spectators(20)
             .quick_play()
-            .come_back()
+            // While nobody is connected the match sleeps in the database. Its timer wakes it, and so does a player.
+            .durability(Durability::Stored)
+            .grace_ms(10 * TURN_MS)
+            .sleep_after_ms(30_000)
     }
 
     fn start(_ctx: &mut Context, _setup: &Setup) -> Result<Self, Refusal> {

@@ -54,7 +54,7 @@ fn what_the_rules_forbid_changes_nothing_and_only_its_sender_hears_of_it() {
 #[test]
 fn who_thinks_too_long_or_leaves_has_lost() {
     let (mut host, _, ben) = two_players();
-    host.advance(u64::from(TURN_MS));
+    host.sleep(u64::from(TURN_MS)).unwrap();
     assert_eq!(host.outcome_json(), Some(json!({ "winner": ben, "why": "time" })));
     let (mut host, ana, ben) = two_players();
     host.leave(ana, LeaveReason::TimedOut);

@@ -84,6 +84,7 @@ impl Match for Game {
             .players(1..=100)
             .grace_ms(30_000)
             .durability(Durability::Stored)
+            .sleep_after_ms(30_000)
     }
 
     fn start(_ctx: &mut Context, setup: &Setup) -> Result<Self, Refusal> {

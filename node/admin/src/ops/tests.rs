@@ -39,6 +39,8 @@ impl Node {
 
 fn known_match() -> MatchView {
     MatchView {
+        awake: None,
+        sleep: None,
         id: MatchId::from_parts(1, 1),
         module: "duel".into(),
         digest: Digest([7; 32]),
@@ -127,6 +129,7 @@ impl Operations for Node {
             ..LocalView::default()
         };
         Ok(ClusterView {
+            resting: Default::default(),
             silent: Vec::new(),
             certificates: Vec::new(),
             release: None,

@@ -34,12 +34,14 @@ function problems(cluster) {
 }
 
 /** @param {Api.Cluster} cluster */
-function totals({ nodes, players, sessions }) {
+function totals({ nodes, players, sessions, resting }) {
   const figures = [
     ["Nodes ready", `${nodes.filter(({ state }) => state === "ready").length} of ${nodes.length}`],
     ["Players online", number(players)],
     ["Sessions", number(sessions)],
     ["Live matches", number(nodes.reduce((sum, node) => sum + node.matches, 0))],
+    ...(resting?.sleeping ? [["Sleeping matches", number(resting.sleeping)]] : []),
+    ...(resting?.parked ? [["Parked matches", number(resting.parked)]] : []),
   ];
   const tiles = figures.map(([name, value]) => h("div.card", {}, h("dt", {}, name), h("dd", {}, value)));
   return h("dl.totals", {}, tiles);

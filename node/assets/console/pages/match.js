@@ -52,7 +52,7 @@ const BUDGETS = new Map([
 ]);
 
 /** @param {Api.Match} match */
-const isLive = (match) => match.status === "starting" || match.status === "running";
+const isLive = (match) => ["starting", "running", "sleeping"].includes(match.status);
 
 /** @param {Api.Match} match */
 const hasRecording = (match) => match.status !== "ended" || match.recorded !== undefined;
@@ -81,7 +81,7 @@ export function matchPage(id) {
     loaded(source, (match) =>
       tabs([
         ["Overview", () => overview(match)],
-        ["Players", () => (isLive(match) ? seats(match) : played(match))],
+        ["Players", () => (match.sleep ? quiet("Wake the match to see its seats.") : isLive(match) ? seats(match) : played(match))],
         ["State", () => state(match)],
         ["Log", () => log(match)],
       ]),
@@ -96,6 +96,7 @@ function actions(match) {
     hasRecording(match) &&
       button("deploy", "Download recording", () => download(path`matches/${match.match}/recording`, `${match.match}.recording`)),
     isLive(match) && [
+      match.sleep && button("moderate", "Wake", () => call("POST", path`matches/${match.match}/wake`).then(() => "The match is awake.")),
       button("moderate", "Move", () => move(match)),
       button("deploy", "Upgrade", () => upgrade(match)),
       button("deploy", "Signal", () => signal(match)),
@@ -114,8 +115,12 @@ function overview(match) {
   const about = facts([
     ["Id", code(match.match)],
     ["Module", [moduleLink(match.module), " ", version(match)]],
-    ["Node", match.owner],
-    ["Backup", isLive(match) && (match.backup ?? "none")],
+    ["Node", !match.sleep && match.owner],
+    ["Awake", match.awake],
+    ["Asleep since", moment(match.sleep?.since)],
+    ["Wakes", match.sleep && (match.sleep.wakes_at ? moment(match.sleep.wakes_at) : "when it is needed")],
+    ["Upgrade at waking", match.sleep?.upgrades_to && code(short(match.sleep.upgrades_to))],
+    ["Backup", isLive(match) && !match.sleep && (match.backup ?? "none")],
     ["Durability", match.durability],
     ["Players", record?.players.length ?? match.players],
     ["Events", usage && number(usage.events)],
@@ -130,6 +135,7 @@ function overview(match) {
   const lacksBackup = match.status === "running" && match.durability !== "memory" && !match.backup;
   return [
     lacksBackup && callout("warn", "No other node has a copy of this match."),
+    match.sleep?.trouble && callout("bad", `It cannot be woken: ${match.sleep.trouble}`),
     match.unsaved && callout("bad", `It is not being saved: ${match.unsaved}`),
     match.saved_as_images && callout("warn", `It is saved only as images: ${match.saved_as_images}`),
     match.trouble && card("Trouble", h("div.stack.tight", {}, match.trouble.map(trouble)), quiet("each with its first example")),

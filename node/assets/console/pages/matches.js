@@ -43,16 +43,20 @@ export function matchesPage(id, view) {
     heading("Matches", { actions: [button("view", "Go to a match", open), button("deploy", "New match", create)] }),
     tabs([
       ["Live", () => card("Live matches", [filters({ module: "Module" }), liveMatches(module)])],
+      ["Sleeping", () => card("Sleeping matches", [filters({ module: "Module" }), liveMatches(module, "only")])],
       ["Over", () => card("Matches that are over", [overFilters(), records({ module, player })])],
       ["Recorded", () => card("Recorded matches that are over", [overFilters(), records({ module, player, recorded: "true" })])],
     ]),
   ];
 }
 
-/** @param {string} [module] */
-export function liveMatches(module) {
+/**
+ * @param {string} [module]
+ * @param {"none" | "only"} [sleeping]
+ */
+export function liveMatches(module, sleeping = "none") {
   /** @type {Source<Api.MatchPage>} */
-  const page = read(withQuery("matches", { module, cursor: here().query.cursor, limit: PAGE_LEN }));
+  const page = read(withQuery("matches", { module, sleeping, cursor: here().query.cursor, limit: PAGE_LEN }));
   const owners = remember("owners", () => /** @type {Map<string, { now: string, before?: string }>} */ (new Map()));
   /** @param {Api.Match} match */
   const owner = ({ match, owner }) => {
@@ -70,14 +74,14 @@ export function liveMatches(module) {
         ["Module", (match) => moduleLink(match.module)],
         matches.some(({ label = {} }) => Object.keys(label).length > 0) && ["Label", labelOf, "wide"],
         ["Version", version],
-        ["Status", (match) => [status(match), match.failures && [" ", badge("failed", "failed calls")]]],
+        ["Status", (match) => [status(match), (match.failures || match.sleep?.trouble) && [" ", badge("failed", match.sleep ? "cannot wake" : "failed calls")]]],
         ["Players", (match) => number(match.players), "number"],
         ["Age", age, "number"],
         ["Node", owner],
         ["Backup", (match) => match.backup ?? quiet("none")],
         matches.some(({ recorded }) => recorded) && ["Recording", recording],
       ],
-      "No match is running.",
+      sleeping === "only" ? "No match sleeps." : "No match is running.",
     ),
     pager(cursor),
   ]);

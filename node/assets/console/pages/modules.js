@@ -163,7 +163,7 @@ function progress(current, others) {
 function rollOut(target) {
   ask({
     title: `Roll out ${target.name} ${target.version}?`,
-    text: "Live matches are upgraded in stages of 1, 10, 100 and so on, those with the fewest players first. Keep this tab open meanwhile.",
+    text: "Live matches are upgraded in stages of 1, 10, 100 and so on, those with the fewest players first, and sleeping ones when they wake. Keep this tab open meanwhile.",
     fields: [
       { name: "seconds", label: "Seconds to watch after each stage", type: "number", value: "5", required: true },
       { name: "failures", label: "Matches that may fail before it stops", type: "number", value: "0", required: true },

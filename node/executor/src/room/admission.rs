@@ -23,7 +23,7 @@ use rookery_runtime::matches::part::{Admission, HostPart};
 
 use self::claims::{Claim, Holder};
 pub(super) use self::claims::{Reclaim, asked_ms, holds_seat, judge_reclaim};
-pub(super) use self::coming_back::{newest_players, occupant};
+pub(super) use self::coming_back::{awaited, newest_players, occupant};
 pub use self::starting::refusal_in;
 pub(super) use self::starting::{fail_with_start, failed_to_start, is_starting};
 use super::config::RoomConfig;

@@ -14,9 +14,9 @@ use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::{HostPart, Nap};
 use rookery_runtime::wasm::Image;
 
-use super::{Room, RoomConfig, RoomEffect, saving};
+use super::{Room, RoomConfig, RoomEffect, admission, saving};
 
-/// How long a match that was woken waits for the request that has woken it.
+/// How long a match that is new or was woken waits at least for the request that has caused that.
 const WOKEN_FOR_MS: u64 = 1_000;
 
 /// How long a match stays awake after a request from somebody who is not connected, unless `sleepAfterMs` is shorter. More often follow.
@@ -99,6 +99,8 @@ pub struct Bedtime {
 pub struct Sleeper {
     pub content: SleeperContent,
     pub part: HostPart,
+    /// The players whom quick play and queues lead back to it.
+    pub awaited: Vec<PlayerId>,
     /// When it has something to do.
     pub wakes_in_ms: Option<u64>,
 }
@@ -138,6 +140,7 @@ impl Drowsiness {
     pub(super) fn new(game: &Match, config: &RoomConfig) -> Self {
         let mut drowsiness = Self::default();
         drowsiness.follow(game, config);
+        drowsiness.look_at_ms = game.part().now_ms() + WOKEN_FOR_MS;
         drowsiness
     }
 
@@ -302,6 +305,7 @@ impl Room {
         Ok(Sleeper {
             content,
             part: part.asleep(nap, bedtime.skip_ms),
+            awaited: admission::awaited(&self.game),
             wakes_in_ms: (due.into_iter().flatten().min())
                 .map(|due_ms| due_ms.saturating_sub(now_ms + bedtime.skip_ms)),
         })

@@ -193,6 +193,7 @@ fn encode(FrozenSleeper { module, sleeper, .. }: FrozenSleeper, from: Configurat
         from,
         state,
         players,
+        awaited: sleeper.awaited,
         label,
         wakes_in_ms: sleeper.wakes_in_ms,
     })
@@ -204,7 +205,22 @@ async fn write(matches: &Arc<Matches>, batch: Vec<Sleep>) -> usize {
         return 0;
     }
     let (store, region) = (matches.context.store(), matches.member.region().map(str::to_owned));
-    let written = store.sleep_matches(&batch, region).await;
+    // Players find their sleepers by these rows, which are written in batches.
+    let seated = batch.iter().flat_map(|sleep| {
+        sleep
+            .players
+            .iter()
+            .chain(&sleep.awaited)
+            .map(|player| (sleep.id, *player))
+    });
+    let seated = Vec::from_iter(std::collections::BTreeSet::from_iter(seated));
+    let written = async {
+        if !seated.is_empty() {
+            store.note_players(&seated).await?;
+        }
+        store.sleep_matches(&batch, region).await
+    };
+    let written = written.await;
     if let Err(error) = &written {
         tracing::warn!(
             matches = batch.len(),

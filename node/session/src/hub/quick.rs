@@ -120,6 +120,8 @@ struct Criteria {
     name: String,
     digest: Digest,
     players_max: usize,
+    /// A player may have a seat of which no node knows.
+    may_await_asleep: bool,
     label: Vec<(String, String)>,
 }
 
@@ -158,6 +160,7 @@ impl Hub {
             name: published.manifest.name.clone(),
             digest: published.row.digest,
             players_max: published.manifest.max_players as usize,
+            may_await_asleep: super::seats::may_await_asleep(&published.manifest),
             label: request.label,
         });
         let until = Instant::now() + SEARCH_WITHIN;
@@ -413,8 +416,10 @@ impl QueueWorker {
         let seated: HashSet<PlayerId> = seated.map(|seat| seat.player).collect();
         calls.retain(|call| !call.session.has_aborted(call.id));
         calls.retain(|call| !call.session.is_closed() && !call.session.outbox().is_closed_by_client());
-        let may_sit =
-            |call: &mut QueuedCall| call.looks_back && (survey.is_partial || seated.contains(&call.session.player()));
+        let may_sit = |call: &mut QueuedCall| {
+            call.looks_back
+                && (survey.is_partial || self.criteria.may_await_asleep || seated.contains(&call.session.player()))
+        };
         for call in calls.extract_if(.., may_sit) {
             call.answer(Assignment::LookBack(Arc::clone(&survey)));
         }

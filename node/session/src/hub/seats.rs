@@ -2,6 +2,7 @@
 //!
 //! Every node is asked, and answers from memory. That misses a match that is parked or whose owner is being replaced. So while any node
 //! reports that, the database and the backups name the matches in which the player has been, and their next owners are waited for.
+//! The database also names the sleeping matches that a search leads back to.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -82,9 +83,12 @@ impl Hub {
             .iter()
             .filter(|seat| seat.player == player && is_wanted(&seat.module));
         let mut seats: Vec<FoundSeat> = own.cloned().collect();
-        // Without the store no match gets another owner.
-        if survey.is_partial && *self.context().store().up().borrow() {
-            let mut rows = self.rows_with(survey, player).await.unwrap_or_default();
+        // Without the store no match gets another owner, or wakes.
+        if *self.context().store().up().borrow() {
+            let mut rows = self.woken_for(player, module).await;
+            if survey.is_partial {
+                rows.extend(self.rows_with(survey, player).await.unwrap_or_default());
+            }
             rows.retain(|row| is_wanted(&row.module) && seats.iter().all(|seat| seat.target != row.id));
             let asking: Vec<_> = rows.into_iter().map(|row| self.seat_in(row, player)).collect();
             let found = futures_util::stream::iter(asking).buffer_unordered(MATCHES_AT_ONCE);
@@ -94,6 +98,26 @@ impl Hub {
         seats.sort_by_key(|seat| Reverse(seat.target));
         seats.dedup_by_key(|seat| seat.target);
         seats
+    }
+
+    /// Wakes the matches of a module that wait for a player to come back. Returns them, and those that may have woken since the survey.
+    async fn woken_for(&self, player: PlayerId, module: Option<&str>) -> Vec<MatchRow> {
+        let Some(module) = module else { return Vec::new() };
+        let manifest = match self.matches().modules().resolve(module).await {
+            Ok(published) if may_await_asleep(&published.manifest) => published.manifest,
+            Ok(_) | Err(_) => return Vec::new(),
+        };
+        let rows = self
+            .context()
+            .store()
+            .matches_awaiting(player, manifest.name, MATCHES_AT_ONCE as u32)
+            .await;
+        let waking = Vec::from_iter(rows.unwrap_or_default().into_iter().map(|row| self.matches().wake(row)));
+        futures_util::future::join_all(waking)
+            .await
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     /// The matches in which a player has been, and may still be.
@@ -164,6 +188,11 @@ impl Session {
             .map(|(id, _)| *id)
             .collect()
     }
+}
+
+/// Whether a search may lead a player back to a match of this module that sleeps.
+pub(super) fn may_await_asleep(manifest: &rookery_runtime::wasm::Manifest) -> bool {
+    manifest.sleep_after_ms().is_some() && manifest.leads_back()
 }
 
 fn add(survey: &mut SeatSurvey, answer: PeerAnswer) {

@@ -26,7 +26,10 @@ pub(super) fn release(
             count => format!("; {count} sleep, and are upgraded when they wake"),
         };
     let mut upgraded = 0;
-    for game_match in matches_of(client, &name)?.iter().filter(|found| found.digest != digest) {
+    for game_match in matches_of(client, &name)?
+        .iter()
+        .filter(|found| found.digest != digest && found.sleep.is_none())
+    {
         let path = format!("/v1/matches/{}/upgrade", game_match.id);
         let to = Some(digest.to_string());
         match client.post::<Upgraded>(&path, UpgradeRequest { to, force: false }) {
@@ -62,14 +65,11 @@ pub(super) fn with_short_digest(report: &Report) -> String {
         .replace(&report.digest.to_string(), &short(report.digest))
 }
 
-/// All matches of a module that are awake.
+/// All live matches of a module.
 pub(super) fn matches_of(client: &OpsClient, module: &str) -> anyhow::Result<Vec<MatchView>> {
     let (mut matches, mut after) = (Vec::new(), String::new());
     loop {
-        let page: MatchPage = client.get(&format!(
-            "/v1/matches?limit=100&sleeping=none&module={}{after}",
-            segment(module)
-        ))?;
+        let page: MatchPage = client.get(&format!("/v1/matches?limit=100&module={}{after}", segment(module)))?;
         matches.extend(page.matches);
         match page.cursor {
             Some(cursor) => after = format!("&cursor={}", segment(&cursor)),

@@ -98,6 +98,7 @@ pub(super) fn routes(
         .route("/dev/matches/{id}/state", get(synced_state))
         .route("/dev/nodes/{index}/kill", post(kill))
         .route("/dev/restart", post(restart))
+        .route("/dev/sleep/{skip_ms}", post(sleep))
         .layer(middleware::from_fn(only_own_pages))
         .with_state(Parts { board, nodes, outside })
         .merge(rookery_admin::pages::console::link("/dev/console", ops)))
@@ -225,9 +226,12 @@ async fn state(State(parts): State<Parts>) -> Json<Value> {
         json!({"name": name, "url": ports.client_url(), "is_ready": ready.contains(&index), "owns": owns, "backs": backs})
     });
     let board = parts.board.lock();
+    let sleeps = matches.iter().any(may_sleep);
     let has_bot = board.site.as_ref().is_some_and(|site| site.has_bot());
     let start = parts.outside.as_ref().map_or("/", OutsidePage::start);
-    Json(json!({"board": *board, "has_bot": has_bot, "start": start, "nodes": nodes.collect::<Vec<_>>()}))
+    Json(
+        json!({"board": *board, "has_bot": has_bot, "sleeps": sleeps, "start": start, "nodes": nodes.collect::<Vec<_>>()}),
+    )
 }
 
 async fn figures(State(parts): State<Parts>) -> Json<Value> {
@@ -265,6 +269,31 @@ async fn kill(State(parts): State<Parts>, Path(index): Path<u16>) -> StatusCode 
         format!("{} is killed, and will be started again", process::name(index)),
         false,
     );
+    StatusCode::NO_CONTENT
+}
+
+fn may_sleep(found: &MatchView) -> bool {
+    found.awake.is_some() || found.sleep.is_some()
+}
+
+/// Puts all matches to sleep whose modules sleep, and lets this time pass for them.
+async fn sleep(State(parts): State<Parts>, Path(skip_ms): Path<u64>) -> StatusCode {
+    let tell = |line: String, is_error| parts.board.lock().tell(line, is_error);
+    let slept = block_in_place(|| {
+        for id in parts.matches()?.into_iter().filter(may_sleep).map(|found| found.id) {
+            match (parts.nodes.ops()?).post::<Value>(&format!("/v1/matches/{id}/sleep"), json!({"skip_ms": skip_ms})) {
+                Ok(_) => tell(
+                    format!("match {id} has fallen asleep; players who are connected wake it"),
+                    false,
+                ),
+                Err(error) => tell(format!("match {id}: {error}"), true),
+            }
+        }
+        anyhow::Ok(())
+    });
+    if let Err(error) = slept {
+        tell(format!("{error:#}"), true);
+    }
     StatusCode::NO_CONTENT
 }
 

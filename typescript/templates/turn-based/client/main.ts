@@ -1,12 +1,14 @@
 import { sync } from "@rookery/client/state";
+import { isInTimeline } from "@rookery/client/watch";
 import { name, type Types } from "rookery/game";
 import { boxesOf, freeLines, isBox, placeOf, SIDE } from "../shared/board.ts";
 import { State } from "../shared/state.ts";
 import { colourOf, element, showPauses, showScores, showStatus, signIn } from "./page.ts";
 
 const game = await signIn();
-// After a reload, this leads back to the same match.
-const match = await game.quick<Types>(name);
+// A player goes on with their newest game, which wakes if it sleeps.
+const [own] = isInTimeline ? [] : (await game.mine({ module: name })).matches;
+const match = own ? await game.join<Types>(own.match) : await game.quick<Types>(name);
 showPauses(match);
 const synced = await sync(match, State);
 

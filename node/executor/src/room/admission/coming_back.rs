@@ -12,10 +12,6 @@ use rookery_runtime::matches::event::Occupant;
 use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::{Admission, HostPart, Lapsed};
 
-/// A game that keeps seats for longer is played in several matches at once, such as chess by mail. There a search means another match,
-/// unless the manifest says otherwise.
-const RESUMED_GRACE_MAX_MS: u64 = 300_000;
-
 /// How many of the newest seats a backup is told of with each change.
 const NEWEST_MAX: usize = 32;
 
@@ -58,7 +54,7 @@ pub(super) fn lapse_of(part: &HostPart, player: PlayerId) -> Option<&Lapsed> {
 /// The players who have a seat or may come back to one.
 pub(super) fn holds(game: &Match) -> Vec<(PlayerId, Hold)> {
     let (part, comes_back) = (game.part(), game.module().manifest().comes_back());
-    let is_resumable = comes_back || u64::from(part.start().grace_ms) <= RESUMED_GRACE_MAX_MS;
+    let is_resumable = game.module().manifest().leads_back();
     let hold = |role, is_lapsed, via: &Option<Via>| Hold {
         role,
         is_lapsed,
@@ -71,6 +67,14 @@ pub(super) fn holds(game: &Match) -> Vec<(PlayerId, Hold)> {
     let lapsed = part.lapsed().iter().filter(|_| comes_back);
     let lapsed = lapsed.map(|lapsed| (lapsed.player, hold(Role::Player, true, &lapsed.via)));
     seated.chain(lapsed).collect()
+}
+
+/// The players whom a search leads back to this match.
+pub(in crate::room) fn awaited(game: &Match) -> Vec<PlayerId> {
+    let holds = holds(game)
+        .into_iter()
+        .filter(|(_, hold)| hold.is_resumable && hold.role == Role::Player);
+    holds.map(|(player, _)| player).collect()
 }
 
 pub(in crate::room) fn newest_players(part: &HostPart) -> Vec<PlayerId> {

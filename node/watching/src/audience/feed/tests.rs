@@ -18,6 +18,7 @@ fn node(generation: u64) -> NodeLife {
 
 fn roster() -> Roster {
     let head = MatchHead {
+        keeps_seats: false,
         module: "m".into(),
         codec: PayloadCodec::Json,
         tick_hz: 0,
