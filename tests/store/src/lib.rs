@@ -155,6 +155,7 @@ mod releases;
 mod roll;
 mod samples;
 mod shares;
+mod sleepers;
 mod succession;
 mod tickets;
 mod values;

@@ -19,7 +19,7 @@ const ROOM: ModuleLimits = ModuleLimits {
     versions_max: 100,
 };
 
-fn module(name: &str, fill: u8) -> NewModule {
+pub(super) fn module(name: &str, fill: u8) -> NewModule {
     NewModule {
         digest: Digest([fill; 32]),
         name: name.into(),
@@ -30,7 +30,7 @@ fn module(name: &str, fill: u8) -> NewModule {
     }
 }
 
-async fn put(store: &Store, module: &NewModule) -> ModulePut {
+pub(super) async fn put(store: &Store, module: &NewModule) -> ModulePut {
     store.put_module(module, ROOM).await.unwrap()
 }
 

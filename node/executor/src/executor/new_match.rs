@@ -74,6 +74,11 @@ impl WokenRoom {
         }
         Ok(Self { room, effects })
     }
+
+    #[cfg(test)]
+    pub(crate) fn into_room(self) -> Room {
+        self.room
+    }
 }
 
 /// A saved state, decoded.

@@ -13,6 +13,7 @@ mod parts;
 mod replicated;
 mod returning;
 mod senders;
+mod sleep;
 mod versions;
 mod world;
 

@@ -1,0 +1,172 @@
+//! A room that falls asleep whenever it may, and is woken by its alarm or by a player. A failing run prints its seed.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rand_xoshiro::Xoshiro256PlusPlus;
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
+use rookery_test_guest::{TAPE_APPEND, tape};
+
+use super::*;
+use crate::executor::WokenRoom;
+
+const SLEEP_AFTER_MS: u64 = 500;
+const GRACE_MS: u64 = 15_000;
+/// An input is the id of a timer, which is due after so many steps.
+const STEP_MS: u64 = 173;
+
+/// Writes the ids of its timers on a tape. A tick fails if it makes up for a sleep.
+fn guest() -> Guest {
+    let id = "(i32.load8_u (local.get $ptr))";
+    let append = TAPE_APPEND.replace(id, "(local.get $id)");
+    (tape("1.0.0").ticking(10).extra("sleep-after-ms", "500"))
+        .on(
+            "message",
+            format!("(call $set_timer {id} (i32.mul {id} (i32.const {STEP_MS})))"),
+        )
+        .on("timer", append)
+        .on(
+            "tick",
+            "(if (i32.gt_u (local.get $elapsed) (i32.const 200)) (then unreachable))",
+        )
+}
+
+fn compiled(guest: &Guest) -> Module {
+    let engine = Engine::new(EngineConfig::default()).unwrap();
+    engine.compile(&guest.component()).unwrap()
+}
+
+fn woken(module: &Module, sleeper: Sleeper, now_ms: u64) -> Room {
+    let part = HostPart::decode(&sleeper.part.encode()).unwrap().resumed(0, now_ms);
+    let mut room = WokenRoom::new(module, sleeper.content, part, config(2))
+        .unwrap()
+        .into_room();
+    room.wake_up(now_ms, Duration::ZERO, &mut Vec::new());
+    room
+}
+
+/// The player comes, sets a timer, and goes without giving up the seat.
+fn visit(room: &mut Room, now_ms: u64, number: u64, timer: u8) {
+    let request = JoinRequest {
+        player: player(1),
+        ..join_request("a", number)
+    };
+    say(room, now_ms, "a", UpBody::Join(Box::new(request)));
+    assert_eq!(room.why_awake(now_ms), Some(Awake::Connected(1)));
+    let (seat, attachment, data) = (
+        room.game().part().seat_of(player(1)).unwrap(),
+        number,
+        vec![timer].into(),
+    );
+    say(
+        room,
+        now_ms,
+        "a",
+        UpBody::Input {
+            seat,
+            attachment,
+            n: 0,
+            id: None,
+            data,
+        },
+    );
+    say(
+        room,
+        now_ms,
+        "a",
+        UpBody::Detach {
+            req: 1,
+            seat,
+            attachment,
+        },
+    );
+}
+
+/// Returns how often the room has slept as a state, and as an image.
+fn play(module: &Module, seed: u64) -> [u32; 2] {
+    let mut random = Xoshiro256PlusPlus::seed_from_u64(seed);
+    let (mut room, mut now_ms, mut sleeps) = (room_of(module), 0, [0, 0]);
+    let (mut timers, mut rung, mut left_ms) = (BTreeMap::<u8, u64>::new(), Vec::new(), None);
+    for number in 1..=12 {
+        let visit_ms = now_ms + random.next_u64() % 25_000;
+        while now_ms < visit_ms {
+            let mut out = Vec::new();
+            now_ms = room.next_wake_ms().unwrap().clamp(now_ms, visit_ms);
+            room.wake(now_ms, || true, &mut out);
+            room.saved(true);
+            assert!(failures(&out).is_empty(), "seed {seed}");
+            timers.retain(|id, due_ms| {
+                assert!(*due_ms >= now_ms, "seed {seed}: timer {id} was slept through");
+                rung.extend((*due_ms == now_ms).then_some(*id));
+                *due_ms > now_ms
+            });
+            let has_seat = left_ms.is_some_and(|left_ms| now_ms < left_ms + GRACE_MS);
+            assert_eq!(room.game().part().seat_of(player(1)).is_some(), has_seat, "seed {seed}");
+            if !out.iter().any(|effect| matches!(effect, RoomEffect::Drowsy)) {
+                continue;
+            }
+            assert!(now_ms >= left_ms.unwrap_or(0) + SLEEP_AFTER_MS, "seed {seed}");
+            let bedtime = Bedtime {
+                needs_image: random.next_u32() % 4 == 0,
+                ..Bedtime::default()
+            };
+            let Ok(sleeper) = room.fall_asleep(now_ms, bedtime, &mut out) else {
+                continue;
+            };
+            let lapse_ms = left_ms.filter(|_| has_seat).map(|left_ms| left_ms + GRACE_MS);
+            let due_ms = timers.values().copied().chain(lapse_ms).min();
+            assert_eq!(sleeper.wakes_in_ms.map(|ms| now_ms + ms), due_ms, "seed {seed}");
+            sleeps[usize::from(matches!(sleeper.content, SleeperContent::Image(_)))] += 1;
+            now_ms = due_ms.map_or(visit_ms, |due_ms| visit_ms.min(due_ms - random.next_u64() % 1_000));
+            room = woken(module, sleeper, now_ms);
+        }
+        let timer = b'#' + 1 + (random.next_u32() % 55) as u8;
+        visit(&mut room, now_ms, number, timer);
+        timers.insert(timer, now_ms + u64::from(timer) * STEP_MS);
+        left_ms = Some(now_ms);
+        assert_eq!(
+            room.call_save(now_ms, &mut Vec::new()).state.unwrap(),
+            rung,
+            "seed {seed}"
+        );
+    }
+    sleeps
+}
+
+#[test]
+fn each_timer_and_grace_period_ends_once_and_at_its_moment_however_the_room_sleeps() {
+    let module = compiled(&guest());
+    let sleeps = (0..100).map(|seed| play(&module, seed));
+    let [states, images] = sleeps.fold([0, 0], |[a, b], [c, d]| [a + c, b + d]);
+    assert!(states > 500 && images > 200, "{states} and {images}");
+}
+
+#[test]
+fn a_room_says_what_keeps_it_awake() {
+    let ordered = Bedtime {
+        is_ordered: true,
+        ..Bedtime::default()
+    };
+    let refusal = |room: &mut Room, bedtime| room.fall_asleep(0, bedtime, &mut Vec::new()).err();
+    assert_eq!(refusal(&mut room(), ordered), Some(Awake::NeverSleeps));
+
+    let module = compiled(&guest().on("message", "(call $claim (i32.const 3) @'throne')"));
+    let start = StartRecord::new(MatchId::from_u128(7), &module, 1, 0);
+    let unsaved = Room::new(
+        Match::create(&module, start).unwrap(),
+        RoomConfig::of_tests(life("a").name, 1),
+    );
+    assert_eq!(unsaved.why_awake(0), Some(Awake::NotStored));
+
+    let mut room = room_of(&module);
+    let seat = join(&mut room, "a", 1);
+    assert_eq!(refusal(&mut room, Bedtime::default()), Some(Awake::Connected(1)));
+    let sleeper = room.fall_asleep(0, ordered, &mut Vec::new()).unwrap();
+    assert_eq!(
+        sleeper.wakes_in_ms,
+        Some(0),
+        "it must find out whether the player is still there"
+    );
+    input(&mut room, "a", seat, 1, None, b".");
+    assert_eq!(refusal(&mut room, ordered), Some(Awake::Requests));
+}
