@@ -183,6 +183,18 @@ export interface ListedMatch {
   node: string;
 }
 
+/** One entry of `match.mine_listed`. */
+export interface OwnMatch {
+  /** The match's id. */
+  match: string;
+  /** The match's module. */
+  module: string;
+  /** Keys and values that the match logic has set, such as whose turn it is. */
+  label: Record<string, string>;
+  /** `running`, `sleeping`, or `waiting` while it is parked or its node does not answer. The label of one that waits is empty, and the player may have left it. */
+  status: string;
+}
+
 /** A player and their seat. */
 export interface PlayerInfo {
   /** The seat: a small number that is never reused within the match. */
@@ -462,6 +474,15 @@ export interface Requests {
     /** Whether an answer that is up to 2 s old will do. The node then asks the others once for all who send the same query. Set it when polling. Nodes of earlier versions ignore it. Default: `false`. */
     shared?: boolean;
   };
+  /** Lists the matches in which the player has a seat, on any device, the newest first and without zones. It wakes none of them. Refused with `unavailable`. */
+  "match.mine": {
+    /** Only matches of this module. Default: all modules. */
+    module?: string;
+    /** How many matches to list, at most 500. Default: 100. */
+    limit?: number;
+    /** The `cursor` of the previous page. Default: the newest match. */
+    cursor?: string;
+  };
   /** Takes a seat in a match, on whichever node it runs. Published values follow the answer. A player has at most one seat in a match. Joining again returns the same seat, which moves to the session that joined last, even if that session is the older one. The session that had the seat gets `match.kicked` with the reason `replaced`. Refused with `match.not_found`, `match.closed`, `match.full`, `match.refused`, `match.too_many`, `match.input_failed`, `forbidden`, `rate_limited`. */
   "match.join": {
     /** The match's id, its name, or its room code in any letter case and with any spaces and dashes. A session may use the text that it joined by in `match.send` and `match.leave` too. */
@@ -482,6 +503,11 @@ export interface Requests {
   };
   /** Gives up the seat in a match. Refused with `match.not_joined`. */
   "match.leave": {
+    /** The match's id, or the name that the session joined by. */
+    match: string;
+  };
+  /** Stops following a match and keeps the seat, as if the connection were lost. The seat is away for the module's grace period, and `match.join` takes it again. Refused with `match.not_joined`. */
+  "match.detach": {
     /** The match's id, or the name that the session joined by. */
     match: string;
   };
@@ -853,9 +879,11 @@ export interface AnswerTo {
   "match.create": "match.created";
   "match.quick": "match.joined";
   "match.list": "match.listed";
+  "match.mine": "match.mine_listed";
   "match.join": "match.joined";
   "match.abort": "match.aborting";
   "match.leave": "match.left";
+  "match.detach": "match.detached";
   "match.send": "match.applied";
   "queue.join": "queue.joined";
   "queue.leave": "queue.left";
@@ -963,6 +991,13 @@ export interface Answers {
     /** The cursor for the next page. Absent on the last page. */
     cursor?: string;
   };
+  /** Answer to `match.mine`. One page of the player's own matches. It may have fewer than were asked for, and still a cursor. */
+  "match.mine_listed": {
+    /** The matches, the newest first. */
+    matches: OwnMatch[];
+    /** The cursor for the next page. Absent on the last page. */
+    cursor?: string;
+  };
   /** Answer to `match.quick`, `match.join`, `world.enter`. The player has a seat. Published values that the seat may see follow as `match.data`. */
   "match.joined": {
     /** The match's id. */
@@ -992,6 +1027,11 @@ export interface Answers {
   "match.aborting": Record<never, never>;
   /** Answer to `match.leave`. The seat is given up. */
   "match.left": {
+    /** The match's id. */
+    match: string;
+  };
+  /** Answer to `match.detach`. The session no longer follows the match, and the player keeps the seat. */
+  "match.detached": {
     /** The match's id. */
     match: string;
   };
