@@ -36,7 +36,7 @@ export interface MatchEvents<T extends MatchTypes> {
   moved: () => void;
   /** The match is over for this client. `result` is its outcome when it has ended. */
   over: (why: Over, result: T["result"]) => void;
-  /** This object's own `leave` has succeeded. */
+  /** This object's own `leave` or `detach` has succeeded. */
   left: () => void;
 }
 
@@ -67,6 +67,8 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
    * `ctx` and `role` were not used.
    */
   readonly rejoined: boolean;
+  /** @internal Whether `detach` was called, even if it was refused. */
+  wantsSeat = false;
   readonly #driver: MatchDriver;
   readonly #key: number;
   /** The objects that hear the events of the seat. */
@@ -129,10 +131,23 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
 
   /** Leaves the match. If it was joined more than once, the player keeps the seat until every one of those objects has left. */
   leave(): Promise<void> {
+    return this.#leave(false);
+  }
+
+  /**
+   * Stops following the match and keeps the seat, which counts as away until `game.join` takes it again. This object is then over, as after
+   * `leave`. If the match was joined more than once, the last of those objects to leave or detach decides about the seat.
+   */
+  detach(): Promise<void> {
+    this.wantsSeat = true;
+    return this.#leave(true);
+  }
+
+  #leave(detach: boolean): Promise<void> {
     this.isOver = true;
     this.#leaving ??= this.#driver
       .ask(
-        (call) => ({ type: "leave", seat: this.#key, call }),
+        (call) => ({ type: "leave", seat: this.#key, call, detach }),
         () => {
           this.#listeners.delete(this);
           this.emit("left");

@@ -21,7 +21,7 @@ const JOINING = { match: undefined, error: undefined };
 /**
  * Joins a match while the component is mounted: `useMatch(game, (signal) => game.join(code, null, { signal }), [code])`. It leaves and
  * joins again when `deps` change, and joins again when the player signs in anew. With `null` it joins nothing. The match's events wait
- * until the component's effects have run. Fast Refresh keeps the seat.
+ * until the component's effects have run. Fast Refresh keeps the seat, and so does a `match.detach()` before the unmount.
  */
 export function useMatch<T extends MatchTypes, M extends Match<T> = Match<T>>(
   game: Rookery,
@@ -52,7 +52,7 @@ function sit<T extends MatchTypes>(
   again: () => void,
 ): () => void {
   const abort = new AbortController();
-  const leave = (match?: Match<T>) => void match?.leave().catch(() => {});
+  const leave = (match?: Match<T>, keepsSeat = match?.wantsSeat) => void (keepsSeat ? match?.detach() : match?.leave())?.catch(() => {});
   let seated: Match<T> | undefined;
   let hasEnded = false;
   /** The code with which the client went offline after the join had ended. */
@@ -67,7 +67,7 @@ function sit<T extends MatchTypes>(
   });
   (async () => join(abort.signal))().then(
     (match) => {
-      if (abort.signal.aborted) return leave(match);
+      if (abort.signal.aborted) return leave(match, match.rejoined);
       [seated, hasEnded] = [match, true];
       const changed = () => show({ match, error: undefined });
       match.on("over", changed);

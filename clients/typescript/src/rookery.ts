@@ -236,7 +236,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     signedIn.driver.feed({ type: "start" });
   }
 
-  /** Ends the session. Seats and tickets are given up at once. */
+  /** Ends the session. Seats and tickets are given up at once, except seats in matches that sleep and have a `graceMs` above five minutes. */
   close(): void {
     this.#signIns.cancel();
     this.#accounts.release();
@@ -345,6 +345,14 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   /** Lists public matches. */
   matches(which: Requests["match.list"] = {}, signal?: AbortSignal): Promise<Answers["match.listed"]> {
     return this.request("match.list", which, signal);
+  }
+
+  /**
+   * Lists a page of the matches in which the player has a seat, the newest first, and wakes none of them. A page may be short or empty and
+   * still have a `cursor`.
+   */
+  mine(query: Requests["match.mine"] = {}, signal?: AbortSignal): Promise<Answers["match.mine_listed"]> {
+    return this.request("match.mine", query, signal);
   }
 
   /**

@@ -57,6 +57,8 @@ const RESEND_MS = 10_000;
 const RETRY_MS = 1000;
 // The server answers a join after 30 s at the latest.
 const JOIN_MS = 40_000;
+// A detach waits so long at most for the inputs before it.
+const DRAIN_MS = 5000;
 const NEVER = Number.POSITIVE_INFINITY;
 
 export class Seat {
@@ -71,8 +73,12 @@ export class Seat {
   #holders = 1;
   /** The call that gives the seat up; 0 when nobody waits for it. */
   #leaving: number | null = null;
-  /** When `match.leave` may be sent; never while it is under way. */
+  /** When `match.leave` or `match.detach` may be sent; never while it is under way. */
   #leaveAt = NEVER;
+  /** Whether the leave is a detach, which keeps the seat. */
+  #detaches = false;
+  /** Whether the detach waits for inputs. The node answers it at once, and would acknowledge none of them afterwards. */
+  #drains = false;
   /** Why the match is paused, as the application was told. */
   #waitsFor: string | null = null;
   /** The answer to a join has reset the seat, and nothing has come since. */
@@ -114,6 +120,10 @@ export class Seat {
     return this.#leaving !== null;
   }
 
+  get isDetaching(): boolean {
+    return this.isLeaving && this.#detaches;
+  }
+
   /** When inputs are sent again if nothing is heard of them. */
   get #sendAt(): number {
     if (this.#status !== "seated" || this.#leaving !== null) return NEVER;
@@ -149,21 +159,25 @@ export class Seat {
     for (const key of this.#values.keys()) this.#values.set(key, -1);
   }
 
-  /** One holder leaves. The last one gives the seat up. */
-  leave(call: number): void {
+  /** One holder leaves. The last one gives the seat up, or with `detach` only stops following the match. */
+  leave(call: number, detach = false): void {
     this.#holders -= 1;
     if (this.#holders !== 0) return this.host.settle(call);
     this.#leaving = call;
-    this.#leaveAt = 0;
+    this.#detaches = detach;
+    this.#drains = detach && this.#status === "seated" && this.#inputs.length > 0;
+    this.#leaveAt = this.#drains ? this.host.now + DRAIN_MS : 0;
   }
 
   /** Sends the leave that waits, if there is one. The session calls it when no join is under way that may lead to this seat. */
   sendLeave(): void {
+    if (this.#drains && !this.#inputs.length) this.#leaveAt = 0;
     if (this.#leaving === null || this.#status !== "seated" || this.host.now < this.#leaveAt) return;
     this.#leaveAt = NEVER;
-    this.host.ask({ type: "match.leave", match: this.match }, (answer) => {
+    this.#drains = false;
+    this.host.ask({ type: this.#detaches ? "match.detach" : "match.leave", match: this.match }, (answer) => {
       const [call, refusal] = [this.#leaving, answer as Message & Reason];
-      if (answer.type === "match.left" || answer.code === "match.not_joined") return this.left();
+      if (answer.type !== "error" || answer.code === "match.not_joined") return this.left();
       if (call === null) return;
       if (answer.code === "rate_limited" || (!call && isTemporary(refusal))) {
         this.#leaveAt = this.host.now + Number(refusal.details.retry_ms ?? RETRY_MS);
@@ -393,7 +407,7 @@ export class Seat {
     else this.host.forget(this);
   }
 
-  /** The seat is given up. */
+  /** The seat is given up, or the session has detached from it. */
   left(): void {
     this.#status = "over";
     this.#abandon();

@@ -35,7 +35,8 @@ export type Input =
   | { type: "cancel"; call: number }
   | ({ type: "send"; seat: number; call: number } & SeatInput)
   | { type: "latest"; seat: number; name: string; data: unknown }
-  | { type: "leave"; seat: number; call: number };
+  /** With `detach` the player keeps the seat. */
+  | { type: "leave"; seat: number; call: number; detach?: boolean };
 
 export type Effect =
   | { do: "connect"; socket: number; url: string }
@@ -209,7 +210,11 @@ export class Session implements SeatHost {
         if (this.#state === "offline") this.#show("retrying");
         return this.#wake();
       case "stop":
-        if (this.#link.phase === "open") this.#say({ type: "session.close" });
+        if (this.#link.phase === "open") {
+          // The end of the session would give up a seat whose detach still waits.
+          for (const { isDetaching, match } of this.#seats.values()) if (isDetaching) this.#say({ type: "match.detach", match });
+          this.#say({ type: "session.close" });
+        }
         // Either node may have the seats by now.
         if (shortcut?.id) this.#effects.push({ do: "say", socket: shortcut.socket, message: { type: "session.close" } });
         this.#stop(reason("offline", "the session is closed"));
@@ -252,7 +257,7 @@ export class Session implements SeatHost {
       case "leave": {
         const seat = this.#seats.get(input.seat);
         if (!seat) return this.settle(input.call);
-        seat.leave(input.call);
+        seat.leave(input.call, input.detach);
         if (this.#link.phase === "stopped") seat.stop();
       }
     }
@@ -570,7 +575,8 @@ export class Session implements SeatHost {
         ...(message.password && { password: message.password }),
       });
       this.#seats.set(seat.key, seat);
-      if (!call) seat.leave(0);
+      // Nobody waits for the join any more. A seat that the player had before it stays theirs.
+      if (!call) seat.leave(0, joined.rejoined);
     }
     // The application gets the match before anything that happens in it.
     if (call) this.#effects.push({ do: "answer", call, answer: joined, seat: seat.key });

@@ -166,6 +166,71 @@ test("a leave that is refused keeps the seat", () => {
   assert.deepEqual([talk.results.get(100), numbers(talk)], ["unavailable", [1]]);
 });
 
+const DETACHED = { type: "match.detached", match: "m" };
+
+function detach(talk = Conversation.seated()): Conversation {
+  talk.step({ type: "leave", seat: talk.seat, call: 100, detach: true });
+  return talk;
+}
+
+test("a detach stays one after a pause and on the next connection, and a later join goes on with the seat's numbers", () => {
+  const talk = detach();
+  talk.ask({ type: "match.join", match: "m" });
+  talk.refuse("match.detach", "rate_limited", { retry_ms: 300 });
+  assert.deepEqual(kinds(talk), []);
+  talk.pass(300);
+  assert.deepEqual(kinds(talk), ["match.detach"]);
+  talk.cut();
+  talk.open(HELD);
+  talk.answer("match.detach", DETACHED);
+  assert.deepEqual([talk.results.get(100), talk.heard.at(-1), kinds(talk)], ["done", "over: left null", ["match.join"]]);
+  talk.answer("match.join", { ...JOINED, n: 7, rejoined: true });
+  talk.send("a");
+  assert.deepEqual(numbers(talk), [8]);
+});
+
+test("a detach without a connection does not join again", () => {
+  const talk = Conversation.seated();
+  talk.cut();
+  detach(talk).open();
+  assert.deepEqual([talk.results.get(100), kinds(talk)], ["done", []]);
+  talk.cut();
+  assert.deepEqual(talk.open().resume.matches, {});
+});
+
+test("a detach waits for the inputs before it, for 5 s at most, and goes before the end of the session", () => {
+  const ends = [
+    (talk: Conversation) => talk.push({ type: "match.ack", match: "m", n: 1 }),
+    (talk: Conversation) => talk.pass(5000, () => kinds(talk).includes("match.detach")),
+    (talk: Conversation) => talk.step({ type: "stop" }),
+  ];
+  for (const end of ends) {
+    const talk = Conversation.seated();
+    talk.send("a");
+    assert.deepEqual(kinds(detach(talk)), ["match.send"]);
+    end(talk);
+    assert.equal(kinds(talk).filter((kind) => kind !== "session.ping")[1], "match.detach");
+  }
+});
+
+test("a detach that an older node refuses keeps the match, which can still be left", () => {
+  const talk = detach();
+  talk.refuse("match.detach", "unknown_type");
+  talk.send("a");
+  assert.deepEqual([talk.results.get(100), kinds(talk)], ["unknown_type", ["match.send"]]);
+  talk.step({ type: "leave", seat: talk.seat, call: 101 });
+  assert.deepEqual(kinds(talk), ["match.send", "match.leave"]);
+});
+
+test("an aborted join gives up only a seat that it has made", () => {
+  for (const rejoined of [true, false]) {
+    const talk = opened();
+    talk.step({ type: "cancel", call: talk.ask({ type: "match.join", match: "m" }) });
+    talk.answer("match.join", { ...JOINED, ...(rejoined && { rejoined }) });
+    assert.deepEqual(kinds(talk), [rejoined ? "match.detach" : "match.leave"]);
+  }
+});
+
 test("at most 128 inputs are under way", () => {
   const talk = Conversation.seated();
   for (let input = 1; input <= 130; input++) talk.send(0);

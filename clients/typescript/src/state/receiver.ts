@@ -24,7 +24,7 @@ const CONFIRM_BYTES = 64 * 1024;
 // No node refuses a frame of 1,024 bytes (`limits.frame`), and a compact input's head is shorter than the rest. A larger input travels as a
 // request, whose size the session checks.
 const COMPACT_MAX = 990;
-const ENDS = /^match\.(left|ended|failed|lost|kicked|moved)$/;
+const ENDS = /^match\.(left|detached|ended|failed|lost|kicked|moved)$/;
 
 /** Channels of one schema share its layout, so that many sessions in a process find it in the processor's cache. */
 let lastSchema: { text: string; layout: Layout } | undefined;

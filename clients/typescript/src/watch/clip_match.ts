@@ -86,6 +86,11 @@ export abstract class ClipMatch<T extends MatchTypes, More> extends Match<T> {
     return super.leave();
   }
 
+  /** Stops viewing, as `leave` does: a viewer has no seat to keep. */
+  override detach(): Promise<void> {
+    return this.leave();
+  }
+
   /** @internal */
   override frames(make: MakeReceiver): FrameReceiver {
     if (this.#receiver) return this.#receiver;
