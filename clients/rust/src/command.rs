@@ -56,6 +56,8 @@ pub(crate) enum Command {
     Leave {
         seat: SeatId,
         table: Weak<Table>,
+        /// Whether the player keeps the seat.
+        detaches: bool,
         reply: Reply<()>,
     },
     /// A request in the words of a tool, which gets no match by it.

@@ -3,7 +3,8 @@
 
 mod synced;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -60,6 +61,8 @@ enum Waiting {
 /// A handle of the application that has a seat.
 struct Holder {
     table: Weak<Table>,
+    /// Whether the drop of the handle detaches instead of leaving.
+    keeps_seat: Arc<AtomicBool>,
     leaving: Option<CallId>,
 }
 
@@ -78,6 +81,8 @@ struct Driver {
     holders: BTreeMap<SeatId, Vec<Holder>>,
     copies: BTreeMap<SeatId, Arc<SharedCopy>>,
     calls: BTreeMap<CallId, Waiting>,
+    /// The calls among `inputs` whose [`Input::Leave`] stands for a detach.
+    detaching: BTreeSet<CallId>,
     last_call: u64,
     socket: Option<(SocketId, Socket)>,
     /// A second socket and its URL, while the session tries to move to the owner of its matches.
@@ -144,6 +149,7 @@ pub(crate) fn start(options: Options) -> Handle {
         holders: BTreeMap::new(),
         copies: BTreeMap::new(),
         calls: BTreeMap::new(),
+        detaching: BTreeSet::new(),
         last_call: 0,
         socket: None,
         shortcut: None,
@@ -251,7 +257,18 @@ impl Driver {
                 return self.perform_all(effects);
             }
             Command::Latest { seat, name, data } => Input::Latest { seat, name, data },
-            Command::Leave { seat, table, reply } => return self.leave(seat, &table, reply),
+            Command::Leave {
+                seat,
+                table,
+                detaches,
+                reply,
+            } => {
+                let call = self.leave(seat, &table, reply);
+                if detaches {
+                    self.keep_seat(seat, call);
+                }
+                return;
+            }
             Command::Speak { message, reply } if message.id.is_none() => {
                 let _ = reply.send(Ok(()));
                 Input::Tell(message)
@@ -380,7 +397,10 @@ impl Driver {
     }
 
     fn feed(&mut self, input: Input) {
-        let effects = self.session.step(self.now(), input);
+        let effects = match input {
+            Input::Leave { seat, call } if self.detaching.remove(&call) => self.session.detach(self.now(), seat, call),
+            input => self.session.step(self.now(), input),
+        };
         self.perform_all(effects);
     }
 
@@ -426,12 +446,13 @@ impl Driver {
                 self.done(call, Ok(()))
             }
             Effect::Joined { call, seat, joined } => {
-                // If nobody waits for the match it is dropped here, and the seat given up.
+                // If nobody waits for the match it is dropped here, and a new seat is given up.
                 if let Some(commands) = self.commands.upgrade() {
                     let copy = self.seat_copy(seat, &joined);
                     let table = Arc::new(Table::new(seat, joined, commands, copy));
                     let holder = Holder {
                         table: Arc::downgrade(&table),
+                        keeps_seat: table.keeps_seat.clone(),
                         leaving: None,
                     };
                     self.holders.entry(seat).or_default().push(holder);
@@ -542,21 +563,32 @@ impl Driver {
         }
     }
 
-    /// A handle leaves, once however often it is asked to.
-    fn leave(&mut self, seat: SeatId, table: &Weak<Table>, reply: Reply<()>) {
+    /// A handle leaves, once however often it is asked to. Returns the call, if this is the first time.
+    fn leave(&mut self, seat: SeatId, table: &Weak<Table>, reply: Reply<()>) -> Option<CallId> {
         let mut holders = self.holders.get_mut(&seat).into_iter().flatten();
         let Some(holder) = holders.find(|holder| holder.table.ptr_eq(table)) else {
-            return drop(reply.send(Ok(())));
+            drop(reply.send(Ok(())));
+            return None;
         };
         if let Some(Waiting::Leave(_, replies)) = holder.leaving.and_then(|call| self.calls.get_mut(&call)) {
             replies.retain(|reply| !reply.is_closed());
-            return replies.push(reply);
+            replies.push(reply);
+            return None;
         }
         self.last_call += 1;
         let call = CallId(self.last_call);
         holder.leaving = Some(call);
         self.calls.insert(call, Waiting::Leave(seat, vec![reply]));
         self.inputs.push_back(Input::Leave { seat, call });
+        Some(call)
+    }
+
+    /// Makes the queued leave a detach. The drop of another handle of the seat must not give it up either.
+    fn keep_seat(&mut self, seat: SeatId, call: Option<CallId>) {
+        self.detaching.extend(call);
+        for holder in self.holders.get(&seat).into_iter().flatten() {
+            holder.keeps_seat.store(true, Ordering::Release);
+        }
     }
 
     /// A handle that has left hears no more, also if the seat stays with another one.
@@ -581,8 +613,11 @@ impl Driver {
             return;
         };
         let is_dropped = |holder: &mut Holder| holder.table.strong_count() == 0 && holder.leaving.is_none();
-        for _ in 0..holders.extract_if(.., is_dropped).count() {
+        for holder in holders.extract_if(.., is_dropped).collect::<Vec<_>>() {
             let call = self.call(Waiting::Nobody);
+            if holder.keeps_seat.load(Ordering::Acquire) {
+                self.detaching.insert(call);
+            }
             self.inputs.push_back(Input::Leave { seat, call });
         }
     }

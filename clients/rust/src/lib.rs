@@ -49,7 +49,7 @@ mod tap;
 mod world;
 
 pub use account::{Account, TokenSource};
-pub use backend::current::CurrentPlaces;
+pub use backend::current::{CurrentPlaces, OwnMatchPage};
 pub use backend::leaderboard::Leaderboard;
 pub use backend::names::FoundPlayers;
 pub use backend::notifications::Inbox;
@@ -64,7 +64,7 @@ pub use rookery::{Connect, Rookery, Room, token_source};
 pub use rookery_datagrams::Transport;
 pub use rookery_protocol::client::{
     CurrentSeat, DatagramOffer, Encoding, FoundPlayer, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry,
-    LeaderboardPage, ListedMatch, Notification, NotificationPage, PayloadCodec as Codec, Region, Relation,
+    LeaderboardPage, ListedMatch, Notification, NotificationPage, OwnMatch, PayloadCodec as Codec, Region, Relation,
     RelationKind, RelationPage, RelationState, ReservedSeat, Role, WaitingTicket,
 };
 pub use rookery_state::Key;

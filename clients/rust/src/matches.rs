@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 
@@ -20,7 +21,8 @@ use crate::shared_copy::SharedCopy;
 const EVENTS_MAX: usize = 4096;
 
 /// A match in which the player has a seat. Clones are one handle, and dropping the last of them leaves the match. Each join returns a
-/// handle of its own, and the player keeps the seat until all of them have left.
+/// handle of its own, and the player keeps the seat until all of them have left. To keep the seat for later, call
+/// [`Match::detach`] before the drop.
 #[derive(Debug, Clone)]
 pub struct Match {
     table: Arc<Table>,
@@ -46,6 +48,8 @@ impl Future for Applied {
 pub(crate) struct Table {
     seat: SeatId,
     rejoined: bool,
+    /// Whether dropping the handle detaches instead of leaving. The client's task reads it after the drop.
+    pub(crate) keeps_seat: Arc<AtomicBool>,
     commands: mpsc::Sender<Command>,
     events: Mailbox<MatchEvent>,
     view: Mutex<View>,
@@ -114,8 +118,37 @@ impl Match {
     /// # Errors
     /// The server refuses; the player keeps the seat.
     pub async fn leave(&self) -> Result<(), Error> {
-        let (seat, table) = (self.table.seat, Arc::downgrade(&self.table));
-        ask(&self.table.commands, |reply| Command::Leave { seat, table, reply }).await
+        let (seat, table, detaches) = (self.table.seat, Arc::downgrade(&self.table), false);
+        ask(&self.table.commands, |reply| Command::Leave {
+            seat,
+            table,
+            detaches,
+            reply,
+        })
+        .await
+    }
+
+    /// Stops following the match and keeps the seat, which counts as away until a join takes it again. The handle is then over, as after
+    /// [`Match::leave`]. Whatever the outcome, dropping a handle that the seat has now does not give it up any more.
+    ///
+    /// # Errors
+    /// The server refuses, as a node of an earlier version does with `unknown_type`; the match goes on.
+    pub async fn detach(&self) -> Result<(), Error> {
+        self.table.keeps_seat.store(true, Ordering::Release);
+        let (seat, table, detaches) = (self.table.seat, Arc::downgrade(&self.table), true);
+        ask(&self.table.commands, |reply| Command::Leave {
+            seat,
+            table,
+            detaches,
+            reply,
+        })
+        .await
+    }
+
+    /// Marks the handle as the application's, whose drop leaves the match. Until then a seat that the player had before stays theirs.
+    pub(crate) fn hand_out(self) -> Self {
+        self.table.keeps_seat.store(false, Ordering::Release);
+        self
     }
 
     /// The seat for inputs. Another handle may still have it after this one has left; no seat has the number 0.
@@ -220,6 +253,7 @@ impl Table {
         Self {
             seat,
             rejoined,
+            keeps_seat: Arc::new(AtomicBool::new(rejoined)),
             commands,
             events: Mailbox::new(EVENTS_MAX),
             view: Mutex::new(view),

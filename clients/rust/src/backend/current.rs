@@ -1,6 +1,6 @@
 //! The matches and queues that the player is in, through any of their sessions.
 
-use rookery_protocol::client::{CurrentSeat, ReservedSeat, WaitingTicket};
+use rookery_protocol::client::{CurrentSeat, OwnMatch, ReservedSeat, WaitingTicket};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -21,7 +21,26 @@ pub struct CurrentPlaces {
     pub tickets: Vec<WaitingTicket>,
 }
 
+/// The result of [`Rookery::mine`]. It may be short or empty, and still have a cursor.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[non_exhaustive]
+pub struct OwnMatchPage {
+    /// The matches, the newest first.
+    pub matches: Vec<OwnMatch>,
+    /// The cursor for the next page; none on the last.
+    pub cursor: Option<String>,
+}
+
 impl Rookery {
+    /// Lists a page of the matches in which the player has a seat, and wakes none of them. `query` has the `module`, `limit` and `cursor`
+    /// of `match.mine`: `game.mine(json!({"module": "chess"}))`.
+    ///
+    /// # Errors
+    /// The server refuses. A node of an earlier version does not know the request.
+    pub async fn mine(&self, query: Value) -> Result<OwnMatchPage, Error> {
+        self.read("match.mine", query).await
+    }
+
     /// Returns the matches in which the player sits or is expected, and their tickets: also after a restart, and from another device.
     ///
     /// # Errors

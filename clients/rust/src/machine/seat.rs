@@ -24,6 +24,8 @@ use crate::payload::Payload;
 
 // The server answers a join after 30 s at the latest.
 const JOIN_MS: Time = 40_000;
+// A detach waits so long at most for the inputs before it.
+const DRAIN_MS: Time = 5000;
 const OPEN_AGAIN_MS: Time = 1000;
 // These pushes of the old match may still arrive during a transfer, and do not end its wait.
 const TRAILING: [&str; 4] = ["match.data", "match.players", "match.ack", "match.resend"];
@@ -37,11 +39,21 @@ enum Status {
     Over,
 }
 
-/// The seat is to be given up.
+/// What becomes of a seat when its last holder goes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Exit {
+    /// The player gives the seat up.
+    Leave,
+    /// The player keeps the seat, and the session stops following the match.
+    Detach,
+}
+
+/// The seat is to be given up, or detached from.
 #[derive(Debug, Clone, Copy)]
 struct Leaving {
     /// None when nobody waits for it.
     call: Option<CallId>,
+    exit: Exit,
     step: LeaveStep,
 }
 
@@ -51,6 +63,8 @@ enum LeaveStep {
     Sent,
     /// The server asked for a pause until then.
     Paused(Time),
+    /// A detach waits for inputs, until then at most. The node answers it at once, and would acknowledge none of them afterwards.
+    Draining(Time),
 }
 
 #[derive(Debug)]
@@ -126,7 +140,7 @@ impl Seat {
 
     pub(super) fn next_wake(&self) -> Option<Time> {
         let leave_at = self.leaving.and_then(|leaving| match leaving.step {
-            LeaveStep::Paused(until) => Some(until),
+            LeaveStep::Paused(until) | LeaveStep::Draining(until) => Some(until),
             LeaveStep::Due | LeaveStep::Sent => None,
         });
         earlier(earlier(self.join_at, leave_at), self.send_at())
@@ -134,6 +148,10 @@ impl Seat {
 
     pub(super) fn is_leaving(&self) -> bool {
         self.leaving.is_some()
+    }
+
+    pub(super) fn is_detaching(&self) -> bool {
+        self.leaving.is_some_and(|leaving| leaving.exit == Exit::Detach)
     }
 
     fn may_send(&self) -> bool {
@@ -190,13 +208,19 @@ impl Seat {
         self.values.repeat();
     }
 
-    /// One holder leaves. The last one gives the seat up, as soon as there is a connection.
-    pub(super) fn leave(&mut self, call: Option<CallId>, wire: &mut Wire) {
+    /// One holder leaves. The `exit` of the last one is sent, as soon as there is a connection.
+    pub(super) fn leave(&mut self, call: Option<CallId>, exit: Exit, wire: &mut Wire) {
         self.holders = self.holders.saturating_sub(1);
         if self.holders == 0 {
-            let step = self.leaving.map_or(LeaveStep::Due, |leaving| leaving.step);
+            let step = match self.leaving {
+                Some(leaving) => leaving.step,
+                None if exit == Exit::Detach && self.status == Status::Seated => {
+                    LeaveStep::Draining(wire.now + DRAIN_MS)
+                }
+                None => LeaveStep::Due,
+            };
             self.finish_leave(wire);
-            self.leaving = Some(Leaving { call, step });
+            self.leaving = Some(Leaving { call, exit, step });
         } else if let Some(call) = call {
             wire.done(call);
         }
@@ -204,9 +228,21 @@ impl Seat {
 
     /// Sends the leave that waits, if there is one. The session calls it when no join is under way that may lead to this seat.
     pub(super) fn send_leave(&mut self, wire: &mut Wire) {
-        if self.status == Status::Seated && self.leaving.is_some_and(|leaving| leaving.step == LeaveStep::Due) {
+        let Some(Leaving { exit, step, .. }) = self.leaving else {
+            return;
+        };
+        let is_ready = match step {
+            LeaveStep::Due => true,
+            LeaveStep::Draining(_) => self.inputs.is_empty(),
+            LeaveStep::Sent | LeaveStep::Paused(_) => false,
+        };
+        if self.status == Status::Seated && is_ready {
             self.set_leave_step(LeaveStep::Sent);
-            let leave = Message::new("match.leave").with_text("match", &self.target);
+            let kind = match exit {
+                Exit::Leave => "match.leave",
+                Exit::Detach => "match.detach",
+            };
+            let leave = Message::new(kind).with_text("match", &self.target);
             wire.ask(leave, Asked::Seat(self.id, SeatAsked::Leave));
         }
     }
@@ -289,7 +325,8 @@ impl Seat {
     }
 
     pub(super) fn wake(&mut self, wire: &mut Wire) {
-        if matches!(self.leaving, Some(Leaving { step: LeaveStep::Paused(until), .. }) if wire.now >= until) {
+        let step = self.leaving.map(|leaving| leaving.step);
+        if matches!(step, Some(LeaveStep::Paused(until) | LeaveStep::Draining(until)) if wire.now >= until) {
             self.set_leave_step(LeaveStep::Due);
         }
         if is_due(self.join_at, wire.now) {
@@ -520,7 +557,7 @@ impl Seat {
     }
 
     fn leave_answered(&mut self, answer: Message, wire: &mut Wire) {
-        if answer.kind == "match.left" || answer.text("code") == ErrorCode::MatchNotJoined.as_str() {
+        if answer.kind != "error" || answer.text("code") == ErrorCode::MatchNotJoined.as_str() {
             return self.left(wire);
         }
         let (Some(Leaving { call, .. }), error) = (self.leaving, Error::of_message(answer)) else {
@@ -548,7 +585,7 @@ impl Seat {
         self.finish_leave(wire);
     }
 
-    /// The seat is given up.
+    /// The seat is given up, or the session has detached from it.
     pub(super) fn left(&mut self, wire: &mut Wire) {
         self.status = Status::Over;
         self.inputs.abandon(wire);

@@ -18,7 +18,7 @@ use super::follow::Follow;
 use super::link::{Duty, Link, Phase};
 use super::lookout::Stake;
 use super::message::int;
-use super::seat::Seat;
+use super::seat::{Exit, Seat};
 use super::wire::{Asked, Wire};
 use super::{Effect, Input, LinkState, Message, Places, SeatId, Time, earlier, is_due};
 use crate::error::{Code, Error};
@@ -161,6 +161,11 @@ impl Session {
             }
             Input::Stop => {
                 if self.wire.link.phase == Phase::Open {
+                    // The end of the session would give up a seat whose detach still waits.
+                    for seat in self.seats.values().filter(|seat| seat.is_detaching()) {
+                        self.wire
+                            .say(Message::new("match.detach").with_text("match", &seat.target));
+                    }
                     self.wire.say(Message::new("session.close"));
                 }
                 // Either node may have the seats by now.
@@ -226,7 +231,7 @@ impl Session {
                     seat.overflow(&mut self.wire);
                 }
             }
-            Input::Leave { seat, call } => self.leave(seat, call),
+            Input::Leave { seat, call } => self.leave(seat, call, Exit::Leave),
         }
     }
 

@@ -2,7 +2,7 @@ use rookery_client::{Code, Event, Over};
 use rookery_protocol::ErrorCode;
 use serde_json::json;
 
-use super::loopback::{Server, opens};
+use super::loopback::{Heard, Server, joins, opens};
 use super::playing::{echo, says};
 
 #[tokio::test]
@@ -26,6 +26,74 @@ async fn two_joins_are_two_handles_and_each_works_until_its_own_leave() {
     server
         .eventually("the seat is given up", |heard| says(heard, "match.leave"))
         .await;
+}
+
+#[tokio::test]
+async fn dropping_a_handle_after_a_refused_detach_does_not_give_the_seat_up() {
+    let server = Server::start(|connection, asked| match asked["type"] == "match.detach" {
+        true => vec![json!({"type": "error", "id": asked["id"], "code": "unknown_type", "message": "", "details": {}})],
+        false => echo(connection, asked),
+    })
+    .await;
+    let game = server.guest().await;
+    let duel = game.join("m", ()).await.unwrap();
+    assert_eq!(
+        duel.detach().await.unwrap_err().code,
+        Code::Server(ErrorCode::UnknownType)
+    );
+    duel.send(json!(1)).await.unwrap();
+    drop(duel);
+    let detaches = |heard: &Heard| {
+        heard
+            .messages
+            .iter()
+            .filter(|(_, said)| said["type"] == "match.detach")
+            .count()
+    };
+    server
+        .eventually("the drop detaches", |heard| detaches(heard) == 2)
+        .await;
+    assert!(!says(&server.heard.lock().unwrap(), "match.leave"));
+}
+
+#[tokio::test]
+async fn a_seat_stays_when_a_handle_has_detached_or_a_rejoin_is_not_handed_out() {
+    let server = Server::start(|connection, asked| match asked["type"].as_str().unwrap() {
+        "match.join" => {
+            let mut joined = joins(asked);
+            joined["rejoined"] = true.into();
+            vec![joined]
+        }
+        "match.detach" => vec![json!({"type": "match.detached", "id": asked["id"], "match": "m"})],
+        "match.mine" => {
+            let own = json!({"match": "01hf7yat000000000000000007", "module": asked["module"], "label": {}, "status": "sleeping"});
+            vec![json!({"type": "match.mine_listed", "id": asked["id"], "matches": [own]})]
+        }
+        _ => echo(connection, asked),
+    })
+    .await;
+    let game = server.guest().await;
+    let detaches = |heard: &Heard| {
+        heard
+            .messages
+            .iter()
+            .filter(|(_, said)| said["type"] == "match.detach")
+            .count()
+    };
+    game.request("match.join", json!({"match": "m"})).await.unwrap();
+    server
+        .eventually("the rejoin detaches", |heard| detaches(heard) == 1)
+        .await;
+    let (one, two) = (game.join("m", ()).await.unwrap(), game.join("m", ()).await.unwrap());
+    one.detach().await.unwrap();
+    assert!(one.is_over());
+    drop(two);
+    server
+        .eventually("the drop detaches", |heard| detaches(heard) == 2)
+        .await;
+    let page = game.mine(json!({"module": "x"})).await.unwrap();
+    assert_eq!((page.matches[0].module.as_str(), page.cursor), ("x", None));
+    assert!(!says(&server.heard.lock().unwrap(), "match.leave"));
 }
 
 #[tokio::test]

@@ -84,6 +84,11 @@ impl Inputs {
     }
 
     /// When inputs are sent again if nothing is heard of them.
+    /// Whether every numbered input has its outcome.
+    pub(super) fn is_empty(&self) -> bool {
+        self.open.is_empty() && self.unshown.is_empty()
+    }
+
     pub(super) fn next_wake(&self) -> Option<Time> {
         self.held_until.or(self.resend_at)
     }

@@ -8,12 +8,20 @@ use rookery_protocol::ErrorCode;
 use rookery_protocol::client::Tree;
 
 use super::super::link::Phase;
-use super::super::seat::Seat;
-use super::super::{CallId, Effect, Joined, Message, SeatId};
+use super::super::seat::{Exit, Seat};
+use super::super::{CallId, Effect, Joined, Message, SeatId, Time};
 use super::Session;
 use crate::error::{Code, Error};
 
 impl Session {
+    /// Undoes one [`Effect::Joined`] as [`Input::Leave`](super::super::Input::Leave) does. If it is the last one, the session stops
+    /// following the match and the player keeps the seat.
+    pub fn detach(&mut self, now: Time, seat: SeatId, call: CallId) -> Vec<Effect> {
+        self.wire.now = now;
+        self.leave(seat, call, Exit::Detach);
+        self.finish_step()
+    }
+
     pub(super) fn refuses_calls(&mut self, call: CallId) -> bool {
         let is_stopped = self.wire.link.phase == Phase::Stopped;
         if is_stopped {
@@ -23,11 +31,11 @@ impl Session {
         is_stopped
     }
 
-    pub(super) fn leave(&mut self, seat: SeatId, call: CallId) {
+    pub(super) fn leave(&mut self, seat: SeatId, call: CallId, exit: Exit) {
         let Some(seat) = self.seats.get_mut(&seat) else {
             return self.wire.done(call);
         };
-        seat.leave(Some(call), &mut self.wire);
+        seat.leave(Some(call), exit, &mut self.wire);
         if self.wire.link.phase == Phase::Stopped {
             seat.stop(&mut self.wire);
         }
@@ -66,7 +74,7 @@ impl Session {
         match answer.kind.as_str() {
             "match.joined" => self.joined(call, is_wanted, &asked, Joined::read(&answer, "match")),
             // The application spoke for itself, and there is nothing to come back to.
-            "match.left" => {
+            "match.left" | "match.detached" => {
                 let target = answer.text("match");
                 if let Some(seat) = self.seats.values_mut().find(|seat| seat.target == target) {
                     seat.left(&mut self.wire);
@@ -104,7 +112,9 @@ impl Session {
             let id = SeatId(self.last_seat);
             let seat = self.seats.entry(id).or_insert(Seat::new(id, &joined, asked));
             if !is_wanted {
-                seat.leave(None, &mut self.wire);
+                // A seat that the player had before the join stays theirs.
+                let exit = if joined.rejoined { Exit::Detach } else { Exit::Leave };
+                seat.leave(None, exit, &mut self.wire);
             }
             id
         };

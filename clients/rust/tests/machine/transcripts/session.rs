@@ -36,7 +36,11 @@ impl Replay {
 
     fn step(&mut self, step: &Value) -> Result<(), String> {
         let before = self.session.socket();
-        let effects = self.session.step(step["at"].as_u64().unwrap(), read_input(&step["in"]));
+        let now = step["at"].as_u64().unwrap();
+        let effects = match read_input(&step["in"]) {
+            Input::Leave { seat, call } if step["in"]["detach"] == true => self.session.detach(now, seat, call),
+            input => self.session.step(now, input),
+        };
         let mut got = Vec::new();
         if let Some((branch, url)) = self.branch.take_if(|(branch, _)| *branch == self.session.socket()) {
             let switched = json!([self.session.has_socket(before), self.session.places().current()]);
