@@ -79,6 +79,46 @@ namespace Rookery
         public string Node { get; }
     }
 
+    /// <summary>A page of the player's own matches. It may be short or empty, and still have a cursor.</summary>
+    public sealed class OwnMatchPage
+    {
+        internal OwnMatchPage(Json json)
+        {
+            Matches = json["matches"].Items.Select(item => new OwnMatch(item)).ToList();
+            Cursor = json["cursor"].AsStringOrNull();
+        }
+
+        /// <summary>The matches, the newest first.</summary>
+        public IReadOnlyList<OwnMatch> Matches { get; }
+
+        /// <summary>What asks for the next page; <c>null</c> on the last.</summary>
+        public string? Cursor { get; }
+    }
+
+    /// <summary>A match in which the player has a seat.</summary>
+    public sealed class OwnMatch
+    {
+        internal OwnMatch(Json json)
+        {
+            Match = json["match"].AsString();
+            Module = json["module"].AsString();
+            Label = json["label"];
+            Status = json["status"].AsString();
+        }
+
+        /// <summary>The match's id.</summary>
+        public string Match { get; }
+
+        /// <summary>The name of its module.</summary>
+        public string Module { get; }
+
+        /// <summary>Its label: an object of texts.</summary>
+        public Json Label { get; }
+
+        /// <summary><c>running</c>, <c>sleeping</c> or <c>waiting</c>. Later versions may add others.</summary>
+        public string Status { get; }
+    }
+
     /// <summary>A world.</summary>
     public sealed class WorldInfo
     {

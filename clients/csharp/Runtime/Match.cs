@@ -74,7 +74,7 @@ namespace Rookery
         /// </summary>
         public event Action<string, Json>? Over;
 
-        /// <summary>This object's own <see cref="LeaveAsync"/> has succeeded.</summary>
+        /// <summary>This object's own <see cref="LeaveAsync"/> or <see cref="DetachAsync"/> has succeeded.</summary>
         public event Action? Left;
 
         /// <summary>The match's id.</summary>
@@ -134,12 +134,13 @@ namespace Rookery
         /// Leaves the match. If it was joined more than once, the player keeps the seat until each of those objects has left. Cancelling stops
         /// only the waiting.
         /// </summary>
-        public Task LeaveAsync(CancellationToken cancellation = default) => Loop.Start<bool>(cancellation, pending =>
-        {
-            if (hasLeft) pending.Resolve(true);
-            else if (leaving != null) leaving.Add(pending);
-            else Leave(leaving = new List<Pending<bool>> { pending });
-        });
+        public Task LeaveAsync(CancellationToken cancellation = default) => Exit(detach: false, cancellation);
+
+        /// <summary>
+        /// Stops following the match and keeps the seat, which counts as away until a join takes it again. This object is then over, as after
+        /// <see cref="LeaveAsync"/>. If the match was joined more than once, the last of those objects to leave or detach decides about the seat.
+        /// </summary>
+        public Task DetachAsync(CancellationToken cancellation = default) => Exit(detach: true, cancellation);
 
         internal static Json CopyPayload(Json? data) => Frames.CopyPayload(data);
 
@@ -178,10 +179,17 @@ namespace Rookery
         // No seat has the key 0, so the session refuses the input.
         private Input Send(long call, SeatInput input) => new Input.Send(IsOver ? 0 : key, call, input);
 
-        private void Leave(List<Pending<bool>> callers)
+        private Task Exit(bool detach, CancellationToken cancellation) => Loop.Start<bool>(cancellation, pending =>
+        {
+            if (hasLeft) pending.Resolve(true);
+            else if (leaving != null) leaving.Add(pending);
+            else Leave(leaving = new List<Pending<bool>> { pending }, detach);
+        });
+
+        private void Leave(List<Pending<bool>> callers, bool detach)
         {
             IsOver = true;
-            driver.Ask(call => new Input.Leave(key, call), Done, Refused);
+            driver.Ask(call => new Input.Leave(key, call, detach), Done, Refused);
 
             void Done(Effect.Answer answer)
             {

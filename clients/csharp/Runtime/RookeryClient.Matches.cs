@@ -1,4 +1,4 @@
-// Finding, creating and joining matches and worlds. A join that is cancelled is aborted, or gives up the seat that it gets.
+// Finding, creating and joining matches and worlds. A join that is cancelled is aborted, or gives up a new seat that it gets.
 
 #nullable enable
 
@@ -66,6 +66,15 @@ namespace Rookery
         {
             var fields = MatchFilter(module, label, limit, joinable).With("cursor", cursor);
             return RequestAsync("match.list", fields, answer => new MatchPage(answer), cancellation);
+        }
+
+        /// <summary>
+        /// Lists the matches in which the player has a seat, and wakes none of them. The <paramref name="cursor"/> is that of the page before.
+        /// </summary>
+        public Task<OwnMatchPage> MineAsync(string? module = null, int? limit = null, string? cursor = null, CancellationToken cancellation = default)
+        {
+            var fields = new Json { ["module"] = module, ["limit"] = (double?)limit, ["cursor"] = cursor };
+            return RequestAsync("match.mine", fields, answer => new OwnMatchPage(answer), cancellation);
         }
 
         /// <summary>

@@ -162,7 +162,7 @@ namespace Rookery
             signedIn.Driver.Feed(new Input.Start());
         }
 
-        /// <summary>Ends the session. Seats and tickets are given up at once; the account stays.</summary>
+        /// <summary>Ends the session. Seats and tickets are given up at once, except lasting seats in matches that sleep; the account stays.</summary>
         public void Close()
         {
             End();

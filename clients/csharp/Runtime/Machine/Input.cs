@@ -120,10 +120,13 @@ namespace Rookery.Machine
 
         public sealed class Leave : Input
         {
-            public Leave(int seat, long call) => (Seat, Call) = (seat, call);
+            public Leave(int seat, long call, bool detach) => (Seat, Call, Detach) = (seat, call, detach);
 
             public int Seat { get; }
             public long Call { get; }
+
+            /// <summary>Whether the player keeps the seat.</summary>
+            public bool Detach { get; }
         }
     }
 }

@@ -13,6 +13,8 @@ namespace Rookery.Machine
         private const double RetryMs = 1000;
         // The server answers a join after 30 s at the latest.
         private const double JoinMs = 40_000;
+        // A detach waits so long at most for the inputs before it.
+        private const double DrainMs = 5000;
 
         private readonly ISeatHost host;
         // The `seq` of each key's value.
@@ -28,8 +30,12 @@ namespace Rookery.Machine
         private int holders = 1;
         // The call that gives the seat up; 0 when nobody waits for it.
         private long? leaving;
-        // When `match.leave` may be sent; never while it is under way.
+        // When `match.leave` or `match.detach` may be sent; never while it is under way.
         private double leaveAt = Never;
+        // Whether the leave is a detach, which keeps the seat.
+        private bool detaches;
+        // Whether the detach waits for inputs. The node answers it at once, and would acknowledge none of them afterwards.
+        private bool drains;
         // Why the match is paused, as the application was told.
         private string? waitsFor;
         // The answer to a join has reset the seat, and nothing has come since.
@@ -70,6 +76,8 @@ namespace Rookery.Machine
 
         public bool IsLeaving => leaving != null;
 
+        public bool IsDetaching => IsLeaving && detaches;
+
         /// <summary>Another join of the application has the seat. A leave that still waits is then done without giving it up.</summary>
         public void Hold()
         {
@@ -80,22 +88,28 @@ namespace Rookery.Machine
             foreach (var key in values.Keys()) values.Set(key, -1);
         }
 
-        /// <summary>One holder leaves. The last one gives the seat up.</summary>
-        public void Leave(long call)
+        /// <summary>One holder leaves. The last one gives the seat up, or with <paramref name="detach"/> only stops following the match.</summary>
+        public void Leave(long call, bool detach)
         {
-            if (--holders != 0) host.Settle(call);
-            else (leaving, leaveAt) = (call, 0);
+            if (--holders != 0)
+            {
+                host.Settle(call);
+                return;
+            }
+            drains = detach && status == Status.Seated && inputs.Count > 0;
+            (leaving, detaches, leaveAt) = (call, detach, drains ? host.Now + DrainMs : 0);
         }
 
         /// <summary>Sends a leave that waits. The session calls it when no join is under way that may lead here.</summary>
         public void SendLeave()
         {
+            if (drains && inputs.Count == 0) leaveAt = 0;
             if (leaving is null || status != Status.Seated || host.Now < leaveAt) return;
-            leaveAt = Never;
-            host.Ask(new Json { ["type"] = "match.leave", ["match"] = Match }, answer =>
+            (leaveAt, drains) = (Never, false);
+            host.Ask(new Json { ["type"] = detaches ? "match.detach" : "match.leave", ["match"] = Match }, answer =>
             {
                 var refusal = Reason.Of(answer);
-                if (answer["type"].AsString() == "match.left" || refusal.Code == "match.not_joined") Left();
+                if (answer["type"].AsString() != "error" || refusal.Code == "match.not_joined") Left();
                 else if (leaving is long call) NotLeft(call, refusal);
             });
         }

@@ -57,10 +57,10 @@ namespace Rookery.Machine
             else seat.Send(input, call);
         }
 
-        private void Leave(Seat? seat, long call)
+        private void Leave(Seat? seat, long call, bool detach)
         {
             if (seat is null) Settle(call);
-            seat?.Leave(call);
+            seat?.Leave(call, detach);
             if (link.Phase == Phase.Stopped) seat?.Stop();
         }
 
@@ -184,7 +184,8 @@ namespace Rookery.Machine
             {
                 seat = new Seat(this, ++lastSeat, joined, waiting.Message);
                 seats.Add(seat);
-                if (call == 0) seat.Leave(0);
+                // Nobody waits for the join any more. A seat that the player had before it stays theirs.
+                if (call == 0) seat.Leave(0, joined["rejoined"].AsBool());
             }
             // The application gets the match before anything that happens in it.
             if (call != 0) effects.Add(new Effect.Answer(call, joined, seat.Key));

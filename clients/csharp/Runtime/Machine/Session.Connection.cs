@@ -171,7 +171,12 @@ namespace Rookery.Machine
         // The server gives up all that belonged to the session, so there is nothing to come back to.
         private void Close()
         {
-            if (link.Phase == Phase.Open) Say(Message("session.close"));
+            if (link.Phase == Phase.Open)
+            {
+                // The end of the session would give up a seat whose detach still waits.
+                foreach (var seat in seats.FindAll(seat => seat.IsDetaching)) Say(Message("match.detach").With("match", seat.Match));
+                Say(Message("session.close"));
+            }
             // Either node may have the seats by now.
             if (shortcut?.Id != null) effects.Add(new Effect.Say(shortcut.Socket, Message("session.close")));
             Stop(new Reason("offline", "the session is closed"));

@@ -159,7 +159,7 @@ namespace Rookery.Machine
                     SeatOf(latest.Seat)?.Latest(latest.Name, latest.Data);
                     break;
                 case Input.Leave leave:
-                    Leave(SeatOf(leave.Seat), leave.Call);
+                    Leave(SeatOf(leave.Seat), leave.Call, leave.Detach);
                     break;
             }
         }

@@ -86,7 +86,7 @@ namespace Rookery.State
             if (Find(message["match"].AsString()) is { } channel)
             {
                 var type = message["type"].AsString();
-                if (type is "match.left" or "match.ended" or "match.failed" or "match.lost" or "match.kicked" or "match.moved") channels.Remove(channel.Number);
+                if (type is "match.left" or "match.detached" or "match.ended" or "match.failed" or "match.lost" or "match.kicked" or "match.moved") channels.Remove(channel.Number);
                 if (type == "match.joined") channel.IsStale = true;
             }
             hear?.Invoke(message);

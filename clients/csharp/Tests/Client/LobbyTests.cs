@@ -75,6 +75,22 @@ namespace Rookery.Tests.Client
             Check.Equal(("1 2 3", "1 2 3"), (string.Join(" ", early), string.Join(" ", late)));
         }
 
+        [Test]
+        public static void ADetachedMatchIsOverAndAmongThePlayersOwn()
+        {
+            var rig = Rig.Online();
+            var match = rig.Join();
+            var (detach, leave) = (match.DetachAsync(), match.LeaveAsync());
+            rig.Answer("match.detach", new Json { ["type"] = "match.detached", ["match"] = match.Id });
+            Check.That(match.IsOver && detach.IsCompletedSuccessfully && leave.IsCompletedSuccessfully);
+            var mine = rig.Client.MineAsync("duel", cursor: "a");
+            var own = new Json { ["match"] = match.Id, ["module"] = "duel", ["label"] = new Json { ["turn"] = "Bo" }, ["status"] = "sleeping" };
+            rig.Answer("match.mine", new Json { ["type"] = "match.mine_listed", ["matches"] = Json.Array(own), ["cursor"] = "b" });
+            var found = mine.Result.Matches.Single();
+            Check.Equal((match.Id, "Bo", "sleeping", "b"), (found.Match, found.Label["turn"].AsString(), found.Status, mine.Result.Cursor));
+            Check.Equal(("a", 0), (rig.Socket.Last("match.mine")["cursor"].AsString(), rig.Socket.Count("match.leave")));
+        }
+
         private static Json Listed(string match) => new Json { ["type"] = "match.listed", ["matches"] = Json.Array(new Json { ["match"] = match }) };
     }
 }

@@ -52,7 +52,7 @@ namespace Rookery.Tests.Machine
                 "send" =>
                     new Input.Send(seat, call, new SeatInput { Data = input["data"], Compact = input["compact"].AsBool() ? Digits : null }),
                 "latest" => new Input.Latest(seat, input["name"].AsString(), input["data"]),
-                "leave" => new Input.Leave(seat, call),
+                "leave" => new Input.Leave(seat, call, input["detach"].AsBool()),
                 _ => throw new FormatException($"an unknown input: {input}"),
             };
         }
