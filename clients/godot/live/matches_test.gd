@@ -29,6 +29,20 @@ func test_two_players_play_a_room_to_its_end() -> void:
 	fails(await room.send({"add": 1}), "match.closed")
 
 
+func test_a_detach_keeps_the_seat() -> void:
+	var client := await guest()
+	var first := succeeds(await client.create("tally", {"private": true})).game_match
+	first.world.send({"add": 2})
+	succeeds(await first.detach())
+	check(first.is_over and client.current_match == null, "the match is over for this client")
+	var page: Dictionary = succeeds(await client.mine({"module": "tally"})).value
+	check_equal(page.matches.map(func(own: Dictionary) -> String: return own["match"]), [first.id])
+	var again := succeeds(await client.join(first.id)).game_match
+	check_equal([again.seat, again.is_rejoined], [first.seat, true])
+	succeeds(await again.send({"add": 1}))
+	await eventually("both inputs count", func() -> bool: return again.world.state.count == 3)
+
+
 func test_a_view_of_a_megabyte_arrives() -> void:
 	var client := await guest()
 	var large := succeeds(await client.create("tally", {"params": {"pages": 1000}, "private": true})).game_match

@@ -54,6 +54,7 @@ const _OPTIONS := {
 	"enter": ["zone", "ctx"],
 	"queue": ["properties", "query", "party", "rtt", "ctx", "resume"],
 	"a list of matches": ["module", "label", "joinable", "limit"],
+	"mine": ["module", "limit", "cursor"],
 	"a leaderboard": ["limit", "bucket", "period"],
 }
 # Nodes with a higher priority see each frame's messages.
@@ -185,7 +186,8 @@ func sign_out() -> RookeryResult:
 	return await _sign_in("sign_out", _identity.sign_out)
 
 
-## Ends the session, and gives up its seats and tickets at once. The account stays remembered.
+## Ends the session, and gives up its seats and tickets at once, except lasting seats in matches that sleep. The account
+## stays remembered.
 func close() -> void:
 	_tickets.close()
 	_identity.close()
@@ -249,6 +251,14 @@ func cancel_queue(queue_name := "") -> void:
 func list_matches(filter := {}) -> RookeryResult:
 	_check_options("a list of matches", filter)
 	return await _call("list_matches", _driver.request.bind("match.list", filter), "matches")
+
+
+## Lists a page of the matches in which the player has a seat, the newest first, and wakes none of them. The result's
+## value has [code]matches[/code], and [code]cursor[/code] unless it is the last page. [param query] may have
+## [code]module[/code], [code]limit[/code] and [code]cursor[/code].
+func mine(query := {}) -> RookeryResult:
+	_check_options("mine", query)
+	return await _call("mine", _driver.request.bind("match.mine", query), "*")
 
 
 ## Returns a list of the public matches that is kept up to date. [param filter] is as in [method list_matches].

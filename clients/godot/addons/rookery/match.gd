@@ -113,14 +113,24 @@ func send_latest(name: String, data: Variant) -> void:
 
 ## Gives up the seat. The match is over for this client at once, and the call returns when the server knows it.
 func leave() -> RookeryResult:
+	return await _exit("leave")
+
+
+## Stops following the match and keeps the seat, which counts as away until [method RookeryClient.join] takes it again.
+## The match is over for this client at once, as after [method leave].
+func detach() -> RookeryResult:
+	return await _exit("detach")
+
+
+func _exit(what: String) -> RookeryResult:
 	if is_over:
-		return RookeryResult._of("leave", {"type": "done"})
-	var input := {"type": "leave", "seat": _key, "keeps": self}
+		return RookeryResult._of(what, {"type": "done"})
+	var input := {"type": "leave", "seat": _key, "detach": what == "detach", "keeps": self}
 	var outcome := await _driver.waits.outcome_of(_begin_leave.bind(input))
 	if outcome.type == "error" and outcome.code != "aborted":
 		# The session goes on trying by itself.
-		_driver.feed({"type": "leave", "seat": _key, "call": 0})
-	return RookeryResult._of("leave", outcome)
+		_driver.feed({"type": "leave", "seat": _key, "call": 0, "detach": what == "detach"})
+	return RookeryResult._of(what, outcome)
 
 
 func _begin_leave(then: Callable, input: Dictionary) -> void:

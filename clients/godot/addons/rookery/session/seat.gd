@@ -17,6 +17,8 @@ const _RETRY_MS := 1000.0
 const _OPEN_AGAIN_MS := 1000.0
 # The server answers a join after 30 s at the latest.
 const _JOIN_MS := 40_000.0
+# A detach waits so long at most for the inputs before it.
+const _DRAIN_MS := 5000.0
 const _NOBODY := -1
 # These pushes of the old match may still arrive during a transfer, and do not end its wait.
 const _TRAILING: Array[String] = ["match.data", "match.players", "match.ack", "match.frame", "match.resend"]
@@ -29,6 +31,8 @@ var inputs: _SeatInputs
 var is_leaving: bool:
 	get:
 		return _leaving != _NOBODY
+## Whether the leave is a detach, which keeps the seat.
+var detaches := false
 
 var _out: _Outbox
 ## The fields of the join that the seat needs when it has to join again.
@@ -46,8 +50,10 @@ var _leaving := _NOBODY:
 		inputs.may_send = _status == _Status.SEATED and not is_leaving
 ## How many joins of the game have this seat and have not left it.
 var _holders := 1
-## When `match.leave` may be sent; never while it is under way.
+## When `match.leave` or `match.detach` may be sent; never while it is under way.
 var _leave_at := INF
+## Whether the detach waits for inputs. The node answers it at once, and would acknowledge none of them afterwards.
+var _drains := false
 var _waits_for := ""
 ## Whether the answer to a join has reset the seat, and nothing has come since.
 var _is_reset := false
@@ -90,21 +96,26 @@ func hold() -> void:
 		_values[name] = -1
 
 
-## Lets one holder leave. The last one gives the seat up.
-func leave(call_id: int) -> void:
+## Lets one holder leave. The last one gives the seat up, or with `detach` only stops following the match.
+func leave(call_id: int, detach: bool) -> void:
 	_holders -= 1
 	if _holders != 0:
 		_out.settle(call_id)
 		return
 	_leaving = call_id
-	_leave_at = 0.0
+	detaches = detach
+	_drains = detach and _status == _Status.SEATED and not inputs.is_empty()
+	_leave_at = _out.now + _DRAIN_MS if _drains else 0.0
 
 
 ## Sends the leave that waits. The session calls this when no join is under way that may lead to this seat.
 func send_leave() -> void:
+	if _drains and inputs.is_empty():
+		_leave_at = 0.0
 	if is_leaving and _status == _Status.SEATED and _out.now >= _leave_at:
 		_leave_at = INF
-		_out.ask({"type": "match.leave", "match": match_id}, _answered_leave, self)
+		_drains = false
+		_out.ask({"type": "match.detach" if detaches else "match.leave", "match": match_id}, _answered_leave, self)
 
 
 ## Notes that the connection is lost.
@@ -294,7 +305,7 @@ func _answered_join(answer: Dictionary, is_here: bool) -> void:
 
 func _answered_leave(answer: Dictionary) -> void:
 	var call_id := _leaving
-	if answer.type == "match.left" or answer.get("code") == "match.not_joined":
+	if answer.type != "error" or answer.get("code") == "match.not_joined":
 		left()
 	elif not is_leaving:
 		return

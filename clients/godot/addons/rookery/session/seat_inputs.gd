@@ -45,6 +45,10 @@ func _init(out: _Outbox, id: String, applied: int) -> void:
 	_sent = applied
 
 
+func is_empty() -> bool:
+	return _open.is_empty()
+
+
 func next_wake() -> float:
 	if not may_send:
 		return INF

@@ -133,7 +133,7 @@ func _take_for_seat(input: Dictionary, seat: _Seat) -> void:
 		"latest" when seat != null:
 			seat.inputs.latest(input.name, input.data)
 		"leave" when seat != null:
-			seat.leave(input["call"])
+			seat.leave(input["call"], input.get("detach", false))
 			if link.phase == _Link._Phase.STOPPED:
 				seat.stop()
 		"leave":
@@ -270,6 +270,10 @@ func _lose(at_least_ms := 0.0) -> void:
 ## Ends the session, so that there is nothing to come back to.
 func _close() -> void:
 	if link.is_open:
+		# The end of the session would give up a seat whose detach still waits.
+		for seat: _Seat in _requests.seats.values():
+			if seat.is_leaving and seat.detaches:
+				_out.ask({"type": "match.detach", "match": seat.match_id})
 		_out.ask({"type": "session.close"})
 	# Either node may have the seats by now.
 	if _shortcut.has("id"):

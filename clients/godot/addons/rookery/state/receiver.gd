@@ -24,7 +24,9 @@ const PACE_HOLDS_MS := 1000
 const MATCH_ID_LENGTH := 26
 ## No node refuses a frame of 1,024 bytes. A larger input travels as a request, whose size the session checks.
 const COMPACT_MAX := 990
-const ENDS := ["match.left", "match.ended", "match.failed", "match.lost", "match.kicked", "match.moved"]
+const ENDS := [
+	"match.left", "match.detached", "match.ended", "match.failed", "match.lost", "match.kicked", "match.moved"
+]
 
 ## The channels of the current connection, by their numbers.
 var _channels := {}
