@@ -615,7 +615,7 @@ impl Driver {
         let is_dropped = |holder: &mut Holder| holder.table.strong_count() == 0 && holder.leaving.is_none();
         for holder in holders.extract_if(.., is_dropped).collect::<Vec<_>>() {
             let call = self.call(Waiting::Nobody);
-            if holder.keeps_seat.load(Ordering::Acquire) {
+            if holder.keeps_seat.load(Ordering::Acquire) || self.session.is_lasting(seat) {
                 self.detaching.insert(call);
             }
             self.inputs.push_back(Input::Leave { seat, call });

@@ -22,7 +22,7 @@ const EVENTS_MAX: usize = 4096;
 
 /// A match in which the player has a seat. Clones are one handle, and dropping the last of them leaves the match. Each join returns a
 /// handle of its own, and the player keeps the seat until all of them have left. To keep the seat for later, call
-/// [`Match::detach`] before the drop.
+/// [`Match::detach`] before the drop. A seat that lasts, in a match that sleeps, is given up only by [`Match::leave`].
 #[derive(Debug, Clone)]
 pub struct Match {
     table: Arc<Table>,

@@ -67,8 +67,8 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
    * `ctx` and `role` were not used.
    */
   readonly rejoined: boolean;
-  /** @internal Whether `detach` was called, even if it was refused. */
-  wantsSeat = false;
+  /** @internal Whether the seat is a lasting one, or `detach` was called, even if it was refused. */
+  wantsSeat: boolean | undefined;
   readonly #driver: MatchDriver;
   readonly #key: number;
   /** The objects that hear the events of the seat. */
@@ -92,6 +92,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
     this.#driver = driver;
     this.#key = key;
     this.sit(joined);
+    this.wantsSeat = joined.lasting;
     // Nodes of earlier versions do not send `rejoined`.
     this.rejoined = joined.rejoined ?? Array.from(listeners).some((other) => (other as Match).seat === joined.seat);
     this.#listeners = listeners.add(this);

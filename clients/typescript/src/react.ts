@@ -21,7 +21,7 @@ const JOINING = { match: undefined, error: undefined };
 /**
  * Joins a match while the component is mounted: `useMatch(game, (signal) => game.join(code, null, { signal }), [code])`. It leaves and
  * joins again when `deps` change, and joins again when the player signs in anew. With `null` it joins nothing. The match's events wait
- * until the component's effects have run. Fast Refresh keeps the seat, and so does a `match.detach()` before the unmount.
+ * until the component's effects have run. Fast Refresh keeps the seat. The unmount keeps a lasting one, in a match that sleeps.
  */
 export function useMatch<T extends MatchTypes, M extends Match<T> = Match<T>>(
   game: Rookery,

@@ -17,7 +17,7 @@ describe("matches that sleep", REAL, () => {
     await eventually("the match sleeps", async () => (await ana.mine()).matches[0]?.status === "sleeping");
     assert.deepEqual((await ana.mine({ module: "letters", limit: 5 })).matches, [asleep]);
     const again = await ana.join(first.id);
-    assert.deepEqual([again.seat, again.rejoined], [first.seat, true]);
+    assert.deepEqual([again.seat, again.rejoined, again.wantsSeat], [first.seat, true, true]);
     await again.send({});
     await again.leave();
     await eventually("the seat is given up", async () => !(await ana.mine()).matches.length);

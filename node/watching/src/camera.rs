@@ -77,6 +77,7 @@ impl Camera {
             tick_hz: stage.head.tick_hz,
             rejoined: false,
             synced: stage.head.synced,
+            lasting: false,
         };
         cues.message(stage, &ServerMessage::MatchJoined(joined));
         // A key may have a value for everyone and one for the seat. A client has the later one.

@@ -622,6 +622,9 @@ impl MapWriter<'_> {
         if joined.rejoined {
             self.boolean("rejoined", true);
         }
+        if joined.lasting {
+            self.boolean("lasting", true);
+        }
     }
 
     /// Writes the fields that `match.joined` and `match.moved` have in common.

@@ -145,6 +145,9 @@ pub struct MatchJoined {
     pub rejoined: bool,
     /// `true` if the module has [synced state](#synced-state); absent otherwise.
     pub synced: bool,
+    /// `true` if the seat outlives the session, because the match sleeps and has a grace period of over five minutes; absent otherwise. A
+    /// client should then detach, unless the player wants to give the seat up.
+    pub lasting: bool,
 }
 
 /// One entry of `match.listed`.

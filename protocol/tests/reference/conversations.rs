@@ -107,6 +107,7 @@ fn joined(target: MatchId, module: &str, seat: u32, players: Vec<PlayerInfo>) ->
         tick_hz: 0,
         rejoined: false,
         synced: false,
+        lasting: false,
     }
 }
 

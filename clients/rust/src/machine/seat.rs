@@ -78,6 +78,7 @@ pub(super) struct Seat {
     pub(super) number: u64,
     /// Whether the match has synced state, as its node said at the last join.
     pub(super) is_synced: bool,
+    pub(super) is_lasting: bool,
     /// Where the match's state arrives on this connection.
     pub(super) channel: Option<Channel>,
     codec: PayloadCodec,
@@ -118,6 +119,7 @@ impl Seat {
             seq: joined.seq,
             number: joined.seat,
             is_synced: false,
+            is_lasting: false,
             channel: None,
             codec: joined.codec,
             status: Status::Seated,

@@ -57,6 +57,24 @@ async fn dropping_a_handle_after_a_refused_detach_does_not_give_the_seat_up() {
 }
 
 #[tokio::test]
+async fn dropping_the_handle_of_a_lasting_seat_detaches() {
+    let server = Server::start(|connection, asked| {
+        let mut answers = echo(connection, asked);
+        if asked["type"] == "match.join" {
+            answers[0]["lasting"] = true.into();
+        }
+        answers
+    })
+    .await;
+    let game = server.guest().await;
+    drop(game.join("m", ()).await.unwrap());
+    server
+        .eventually("the drop detaches", |heard| says(heard, "match.detach"))
+        .await;
+    assert!(!says(&server.heard.lock().unwrap(), "match.leave"));
+}
+
+#[tokio::test]
 async fn a_seat_stays_when_a_handle_has_detached_or_a_rejoin_is_not_handed_out() {
     let server = Server::start(|connection, asked| match asked["type"].as_str().unwrap() {
         "match.join" => {

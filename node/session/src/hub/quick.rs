@@ -163,13 +163,16 @@ impl Hub {
             may_await_asleep: super::seats::may_await_asleep(&published.manifest),
             label: request.label,
         });
+        // A player has many such games at once, so a search means another one.
+        let avoids_own = published.manifest.has_lasting_seats() && !published.manifest.leads_back();
+        let mut looks_back = avoids_own || request.resume_except.is_some();
         let until = Instant::now() + SEARCH_WITHIN;
         let (mut tried, mut seated, mut unusable) = (HashSet::new(), Vec::new(), 0);
         while unusable < UNUSABLE_MATCHES_MAX && Instant::now() < until {
             let (answer, answered) = oneshot::channel();
             let call = QueuedCall {
                 id,
-                looks_back: request.resume_except.is_some(),
+                looks_back: std::mem::take(&mut looks_back),
                 session: Arc::clone(session),
                 params: request.params.clone(),
                 tried: tried.clone(),
@@ -191,8 +194,9 @@ impl Hub {
                                 .as_ref()
                                 .is_some_and(|label| criteria.label.iter().all(|pair| label.contains(pair)))
                     };
-                    let Some(back) = Session::way_back(&seats, &held, fits) else {
+                    let Some(back) = Session::way_back(&seats, &held, fits).filter(|_| !avoids_own) else {
                         seated = seats.iter().map(|seat| seat.target).collect();
+                        tried.extend(seated.iter().filter(|_| avoids_own));
                         continue;
                     };
                     match self.try_join(session, id, back, &options).await {

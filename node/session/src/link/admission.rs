@@ -139,6 +139,7 @@ impl<L: Listener> MatchLink<L> {
             tick_hz: head.tick_hz,
             rejoined: false,
             synced: head.synced,
+            lasting: false,
         };
         // This uses up the player's ticket.
         session.seated(target, seat);

@@ -100,6 +100,7 @@ pub(crate) fn joined(target: MatchId, since: u64, at_ms: u64, view: &LastView) -
         tick_hz: view.head.tick_hz,
         rejoined: true,
         synced: view.head.synced,
+        lasting: false,
     })
 }
 

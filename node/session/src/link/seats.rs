@@ -272,6 +272,7 @@ impl<L: Listener> MatchLink<L> {
                 tick_hz: head.tick_hz,
                 rejoined: joined.rejoined,
                 synced: head.synced,
+                lasting: head.keeps_seats,
             };
             let message = match moved_from {
                 Some(from) => ServerMessage::MatchMoved { from, joined: message },

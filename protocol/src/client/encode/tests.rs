@@ -215,6 +215,7 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
                 tick_hz: 20,
                 rejoined: false,
                 synced: false,
+                lasting: false,
             }),
         ),
         (
@@ -232,6 +233,7 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
                 tick_hz: 0,
                 rejoined: true,
                 synced: true,
+                lasting: false,
             }),
         ),
         ("match_left", Some(9), ServerMessage::MatchLeft { target }),
@@ -473,6 +475,7 @@ fn service_messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
                     tick_hz: 2,
                     rejoined: true,
                     synced: true,
+                    lasting: false,
                 },
             },
         ),

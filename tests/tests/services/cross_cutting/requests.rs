@@ -42,6 +42,9 @@ impl Scene<'_> {
         self.ask("match.send", json!({"match": self.room, "data": {}})).await;
         self.ask("match.abort", json!({"request": 0})).await;
         self.ask("player.current", json!({})).await;
+        self.ask("match.mine", json!({})).await;
+        self.ask("match.detach", room.clone()).await;
+        self.ben.must("match.join", room.clone()).await;
         self.ask("match.leave", room).await;
         self.ask("session.close", json!({})).await;
     }

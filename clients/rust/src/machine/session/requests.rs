@@ -31,6 +31,11 @@ impl Session {
         is_stopped
     }
 
+    /// Whether a seat outlives the session, so that it is given up only on purpose.
+    pub fn is_lasting(&self, seat: SeatId) -> bool {
+        self.seats.get(&seat).is_some_and(|seat| seat.is_lasting)
+    }
+
     pub(super) fn leave(&mut self, seat: SeatId, call: CallId, exit: Exit) {
         let Some(seat) = self.seats.get_mut(&seat) else {
             return self.wire.done(call);
@@ -72,7 +77,12 @@ impl Session {
             return;
         };
         match answer.kind.as_str() {
-            "match.joined" => self.joined(call, is_wanted, &asked, Joined::read(&answer, "match")),
+            "match.joined" => {
+                self.joined(call, is_wanted, &asked, Joined::read(&answer, "match"));
+                if let Some(seat) = self.seats.values_mut().find(|seat| seat.target == answer.text("match")) {
+                    seat.is_lasting = answer.is_true("lasting");
+                }
+            }
             // The application spoke for itself, and there is nothing to come back to.
             "match.left" | "match.detached" => {
                 let target = answer.text("match");
