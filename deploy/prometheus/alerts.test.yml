@@ -237,6 +237,18 @@ tests:
             exp_annotations:
               summary: "2 parked matches are not resumed"
               action: "The nodes' logs say why `matches stay parked`."
+  - name: sleeping matches that cannot be woken
+    interval: 10s
+    input_series:
+      - {series: 'rookery_matches_unwakeable{job="rookery",instance="a"}', values: "0 2x19"}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: RookeryMatchesCannotWake
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery}
+            exp_annotations:
+              summary: "2 sleeping matches cannot be woken"
+              action: "`rookery match list --sleeping unwakeable` lists them, and `rookery match show` says why."
   - name: a node whose content stands still
     interval: 10s
     input_series:

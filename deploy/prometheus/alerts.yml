@@ -152,6 +152,14 @@ groups:
         annotations:
           summary: "{{ $value }} parked matches are not resumed"
           action: "The nodes' logs say why `matches stay parked`."
+      - alert: RookeryMatchesCannotWake
+        expr: max by (job) (rookery_matches_unwakeable) > 0
+        for: 2m
+        labels:
+          severity: warn
+        annotations:
+          summary: "{{ $value }} sleeping matches cannot be woken"
+          action: "`rookery match list --sleeping unwakeable` lists them, and `rookery match show` says why."
       - alert: RookeryCutOff
         expr: rookery_cut_off == 1
         for: 30s
