@@ -68,10 +68,24 @@ export class Rollout {
     this.#options.onChange();
   }
 
+  /** Sleepers get the order once the others have shown the version to work. The second round is for those that woke before it. */
   async #stages() {
-    const behind = (await this.#live()).filter(({ digest }) => digest !== this.target.digest);
+    /** @type {Api.MatchView[]} */
+    const behind = [];
+    for (let round = 0; round < 2 && !this.#mustStop; round++) {
+      await this.#round(behind);
+      const order = { module: this.target.name, to: this.target.digest };
+      if (!this.#mustStop) await call("POST", "sleeping/upgrade", { json: order });
+    }
+  }
+
+  /** @param {Api.MatchView[]} behind The matches of earlier rounds, to which this one adds. */
+  async #round(behind) {
+    const known = new Set(behind.map((view) => view.match));
+    const found = (await this.#live()).filter(({ match, digest }) => digest !== this.target.digest && !known.has(match));
     // The first stages risk the fewest players, but need some: a match without any shows little.
-    behind.sort((one, other) => Number(one.players === 0) - Number(other.players === 0) || one.players - other.players);
+    found.sort((one, other) => Number(one.players === 0) - Number(other.players === 0) || one.players - other.players);
+    for (const view of found) behind.push(view);
     this.total = behind.length;
     for (let length = 1; this.asked < this.total && !this.#mustStop; length *= 10) {
       const end = Math.min(this.total, this.asked + length);
@@ -85,7 +99,6 @@ export class Rollout {
       for (const until = Date.now() + this.#options.waitMs; Date.now() < until && !this.#mustStop; ) await sleep(100);
       await this.#check();
     }
-    if (!this.#mustStop) await call("POST", "sleeping/upgrade", { json: { module: this.target.name, to: this.target.digest } });
   }
 
   async #live() {

@@ -94,12 +94,23 @@ struct List {
 
 impl List {
     fn run(self) -> anyhow::Result<ExitCode> {
-        let page = fetch(
-            &self.ops.client()?,
-            MATCHES,
-            (self.module.as_deref(), self.sleeping.as_deref()),
-            self.limit,
-        )?;
+        let client = self.ops.client()?;
+        let list = |which, most| fetch(&client, MATCHES, (self.module.as_deref(), Some(which)), most);
+        let mut page = list(self.sleeping.as_deref().unwrap_or("none"), self.limit)?;
+        // Sleepers come last, or they would hide the matches that run. A node of 0.4.0 lists those again.
+        if self.sleeping.is_none() && page.cursor.is_none() {
+            let mut asleep = list("only", (self.limit - page.matches.len()).max(1))?;
+            asleep
+                .matches
+                .retain(|found| found.sleep.is_some() && page.matches.iter().all(|awake| awake.id != found.id));
+            if !asleep.matches.is_empty() {
+                page.cursor = asleep
+                    .cursor
+                    .or((page.matches.len() >= self.limit).then(|| asleep.matches[0].id.to_string()));
+                page.matches.extend(asleep.matches);
+                page.matches.truncate(self.limit);
+            }
+        }
         if self.ops.json {
             say(pretty(&page));
             return Ok(ExitCode::SUCCESS);

@@ -195,7 +195,7 @@ impl Room {
             audience: Audience::default(),
             blame: Blame::default(),
             retries: Retries::default(),
-            upgrade_watch: UpgradeWatch::default(),
+            upgrade_watch: UpgradeWatch::after_sleep(game.part()).unwrap_or_default(),
             log: Log::default(),
             game,
             config,

@@ -41,7 +41,7 @@ impl Session {
         if let Some(refusal) = refusal {
             self.refuse(None, refusal);
         }
-        self.leave_all();
+        self.leave_all(close != Close::DISCONNECTED);
         self.outbox.close(close);
     }
 }

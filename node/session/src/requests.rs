@@ -69,7 +69,7 @@ impl SessionHandle for Session {
                 );
             }
             Request::SessionClose => {
-                self.leave_all();
+                self.leave_all(false);
                 self.send(id, &ServerMessage::SessionClosed);
                 self.outbox.close(Close::NORMAL);
             }
@@ -341,12 +341,12 @@ impl Session {
         self.send(id, &ServerMessage::MatchDetached { target });
     }
 
-    /// Gives up all seats, except those that outlive a session.
-    pub(super) fn leave_all(self: &Arc<Self>) {
+    /// Gives up all seats. Those that outlive a session go only if the player `is_barred`.
+    pub(super) fn leave_all(self: &Arc<Self>, is_barred: bool) {
         let joined: Vec<JoinedMatch> = self.matches().values().cloned().collect();
         for joined in joined {
             let mut link = joined.link.lock();
-            if !link.keeps_seats() {
+            if is_barred || !link.keeps_seats() {
                 link.leave(self.hub.context().now_ms(), self, None, &*self.hub);
             }
         }

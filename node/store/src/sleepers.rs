@@ -56,6 +56,8 @@ pub struct SleeperRow {
     pub trouble: Option<String>,
     /// The version that it gets when it wakes, and whether without precautions.
     pub upgrade: Option<(Digest, bool)>,
+    /// The database has lost writes since it fell asleep, so it may have been awake meanwhile.
+    pub is_in_doubt: bool,
 }
 
 /// A sleeper whose time has come.
@@ -109,7 +111,8 @@ macro_rules! select_sleepers {
         concat!(
             "select ",
             columns!(),
-            ", s.slept_at, s.wake_at, s.region, s.players, s.label, s.failures, s.trouble, u.digest as upgrade, u.is_forced from ",
+            ", s.slept_at, s.wake_at, s.region, s.players, s.label, s.failures, s.trouble, u.digest as upgrade, u.is_forced,
+             (select count(*) from write_losses where found_at >= s.slept_at) as losses from ",
             $sleepers,
             $matches,
             " left join sleeper_upgrades u on u.module = m.module and u.ordered_at >= s.slept_at and u.digest <> m.digest order by m.id"
@@ -171,6 +174,9 @@ pub(crate) const ROUSE: Sql = Sql::both(
     "update sleepers set wake_at = (select now_ms from clock)
      where match_id in (select match_id from match_players where player = $1) and players like '%' || $1 || '%'",
 );
+
+const REINCARNATE: Sql =
+    Sql::both("update matches set incarnation = $3 where id = $1 and epoch = $2 and incarnation < $3");
 
 const COUNT_OF_PLAYER: Sql = Sql::both(
     "select count(*) as sleepers from (
@@ -282,13 +288,29 @@ impl Store {
         rows.first().map_or(Ok(0), |row| row.unsigned("sleepers"))
     }
 
-    /// Notes why a match did not wake, and puts its timers off. Only a failure that `is_lasting` counts towards [`WAKE_TRIES_MAX`].
+    /// Makes the sleepers due in which a player has a seat.
     #[near]
-    pub async fn note_wake_failure(&self, id: MatchId, why: String, is_lasting: bool) -> Result<(), StoreError> {
+    pub async fn rouse_sleepers_of(&self, player: PlayerId) -> Result<(), StoreError> {
+        let work =
+            async |transaction: &mut Transaction| transaction.change(&ROUSE, args![player.to_string()]).await.map(drop);
+        self.write("sleep_matches", work).await
+    }
+
+    /// Gives a match that sleeps under this epoch a later incarnation, unless it has that already.
+    #[near]
+    pub async fn reincarnate_sleeper(&self, id: MatchId, epoch: u64, incarnation: u64) -> Result<(), StoreError> {
+        let args = args![id.to_string(), epoch, incarnation];
+        let work = async |transaction: &mut Transaction| transaction.change(&REINCARNATE, args).await.map(drop);
+        self.write("sleep_matches", work).await
+    }
+
+    /// Notes why a match did not wake, and puts its timers off. Not each failure `counts` towards [`WAKE_TRIES_MAX`].
+    #[near]
+    pub async fn note_wake_failure(&self, id: MatchId, why: String, counts: bool) -> Result<(), StoreError> {
         let args = args![
             id.to_string(),
             why.replace('\0', " "),
-            i64::from(is_lasting),
+            i64::from(counts),
             WAKE_TRIES_MAX
         ];
         let work = async |transaction: &mut Transaction| transaction.change(&NOTE_FAILURE, args).await.map(drop);
@@ -408,6 +430,7 @@ fn sleeper_row(row: &Row) -> Result<SleeperRow, StoreError> {
         label: label(&row.get::<String>("label")?)?,
         failures: row.unsigned("failures")?,
         trouble: row.get("trouble")?,
+        is_in_doubt: row.unsigned("losses")? > 0,
         upgrade: upgrade
             .map_err(|_| damaged("upgrade"))?
             .zip(row.unsigned_opt("is_forced")?.map(|is| is != 0)),

@@ -12,7 +12,7 @@ use rookery_hosting::modules::unavailable;
 use rookery_protocol::client::{Payload, ReplayMessage, ReplayRequest, Role, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
-use rookery_protocol::{MatchId, PlayerId, Seat, SessionId};
+use rookery_protocol::{MatchId, Seat, SessionId};
 use rookery_session::Session;
 use rookery_session::listener::Listener;
 use rookery_store::MatchRow;
@@ -111,7 +111,7 @@ impl Watching {
             own,
             given: Instant::now(),
         };
-        if running && pass.own.is_empty() && self.is_seated(row, player).await? {
+        if running && pass.own.is_empty() && self.is_seated(row, session).await? {
             return Err(try_again("the recording does not have the player's own seat yet"));
         }
         let access = Access::new(pass.granted.clone(), pass.own.clone(), running && pass.is_player);
@@ -151,7 +151,7 @@ impl Watching {
         // After a take-over another player may have a seat whose join was taken back.
         (pass.own).retain(|seat| recorded.cast.iter().all(|member| member.seat != *seat));
         pass.own.extend(seats_of(player, &recorded.cast));
-        let is_playing = running && (pass.is_player || !pass.own.is_empty() || self.is_seated(row, player).await?);
+        let is_playing = running && (pass.is_player || !pass.own.is_empty() || self.is_seated(row, session).await?);
         Access::new(pass.granted, pass.own, is_playing).check(wanted.seat)?;
         let (_, end) = recorded.times()?;
         (wanted.from, wanted.until) = (wanted.from.min(end), wanted.until.min(end));
@@ -166,7 +166,16 @@ impl Watching {
     }
 
     /// Asks the owner's index of seats. The recording is some seconds behind, and may have stopped.
-    async fn is_seated(&self, row: &MatchRow, player: PlayerId) -> Result<bool, Refusal> {
+    async fn is_seated(&self, row: &MatchRow, session: &Session) -> Result<bool, Refusal> {
+        let player = session.player();
+        if row.is_sleeping() {
+            let read = session.hub().context().store().read_sleepers(&[row.id]).await;
+            let sleeper = read.map_err(|error| unavailable(&error))?.pop();
+            return Ok(sleeper
+                .ok_or_else(|| try_again("the match has just woken"))?
+                .players
+                .contains(&player));
+        }
         let request = PeerRequest::Seats { players: vec![player] };
         match self
             .peers

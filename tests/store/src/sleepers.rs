@@ -1,5 +1,6 @@
 //! Matches that sleep: their one swap, their alarms, their players and their upgrades.
 
+use rookery_ownership::row::Swap;
 use rookery_store::copy::copy;
 
 use super::*;
@@ -34,7 +35,14 @@ fn sleep_of(row: &MatchRow) -> Sleep {
 }
 
 async fn created(store: &Store) -> MatchRow {
-    let id = store.create_match(new_match()).await.unwrap().id;
+    let id = store
+        .create_match(NewMatch {
+            is_running: true,
+            ..new_match()
+        })
+        .await
+        .unwrap()
+        .id;
     row(store, id).await
 }
 
@@ -87,6 +95,10 @@ async fn a_match_falls_asleep_and_wakes_by_one_swap_each(place: &Place) {
     store.save_matches(&[late]).await.unwrap();
     assert_eq!(store.read_save(first.id).await.unwrap().unwrap().state, save.state);
 
+    for (epoch, incarnation) in [(2, 1), (2, 1), (1, 5)] {
+        store.reincarnate_sleeper(first.id, epoch, incarnation).await.unwrap();
+        assert_eq!(row(&store, first.id).await.incarnation, 1);
+    }
     let woken = wake(&store, &stored.row, "b").await;
     assert_eq!(wake(&store, &stored.row, "c").await, woken);
     assert!(
@@ -142,6 +154,10 @@ async fn a_player_finds_and_counts_their_sleepers(place: &Place) {
         BTreeSet::from_iter(awaiting.iter().map(|row| row.id)),
         [awaited, awake].into()
     );
+
+    store.rouse_sleepers_of(ana).await.unwrap();
+    let due = store.due_sleepers(0, 9).await.unwrap();
+    assert_eq!(Vec::from_iter(due.iter().map(|due| due.id)), [seated]);
 
     let mut played = store.played_matches(ana, None, None, 2).await.unwrap();
     played.extend(

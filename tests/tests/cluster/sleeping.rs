@@ -191,6 +191,50 @@ async fn timers_and_seats_last_for_longer_than_49_days() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn what_a_match_has_slept_through_happens_in_order_and_a_spectator_keeps_no_seat() {
+    let cluster = started(1).await;
+    let ((_, ana), (_, ben)) = (player(&cluster).await, player(&cluster).await);
+    let id = sleeper(
+        &cluster,
+        &ana,
+        &[json!(["after", 3 * DAY_MS]), json!(["after", 400 * DAY_MS])],
+    )
+    .await;
+    ben.ask("match.join", json!({"match": id, "role": "spectator"}))
+        .await
+        .unwrap();
+    view(&ben, &id).await;
+    put_down(&cluster, &ben, &id).await;
+    skip(&cluster, &id, 366 * DAY_MS).await;
+    eventually("her seat has lapsed", async || {
+        cluster.ops(0).match_view(&id).await["players"] == 0
+    })
+    .await;
+    assert_eq!(ben.join(&id).await.unwrap()["lasting"], true);
+    assert_eq!(
+        view(&ben, &id).await["diary"],
+        json!(["2 timed-out", "rang", "1 timed-out"])
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_match_that_slept_before_writes_were_lost_wakes_as_a_new_incarnation_once() {
+    let cluster = started(1).await;
+    let (_, ana) = player(&cluster).await;
+    let id = sleeper(&cluster, &ana, &[json!(["note", "kept"])]).await;
+    let mut database = SqlConnection::open(cluster.store_url()).await;
+    database
+        .run("insert into write_losses select 1, slept_at, 0, 0 from sleepers")
+        .await;
+    for _ in 0..2 {
+        assert_eq!(ana.join(&id).await.unwrap()["seq"].as_u64().unwrap() >> 40, 1);
+        assert_eq!(view(&ana, &id).await["diary"], json!(["kept"]));
+        put_down(&cluster, &ana, &id).await;
+        assert_eq!(database.number("select incarnation from matches").await, 1);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn mail_signals_and_jobs_wake_a_match_once_and_in_order_and_lossy_mail_does_not() {
     let cluster = started(2).await;
     let (_, ana) = player(&cluster).await;
@@ -248,6 +292,8 @@ async fn a_player_lists_their_games_without_waking_them_and_has_a_bound_of_their
         ana.create_with(json!({"module": "sleeper"})).await.unwrap_err().code,
         "match.too_many"
     );
+    let refusal = ana.ask("match.quick", json!({"module": "sleeper"})).await.unwrap_err();
+    assert_eq!(refusal.code, "match.too_many");
     visit(&ana, &ids[1]).await;
     visit(&ana, &ids[2]).await;
     ana.ask("match.leave", json!({"match": ids[2]})).await.unwrap();
@@ -343,6 +389,9 @@ async fn an_upgrade_wakes_no_sleeper_and_reaches_each_before_its_timer_unless_it
     assert!(put_down(&cluster, &ana, &refusing).await["sleep"]["upgrades_to"].is_null());
 
     assert_eq!(visit(&ana, &failing).await["diary"], json!(["edition 2"]));
+    put_down(&cluster, &ana, &failing).await;
+    skip(&cluster, &failing, DAY_MS).await;
+    visit(&ana, &failing).await;
     eventually("it returns to its old version", async || {
         let _ = ana.ask("match.send", json!({"match": failing, "data": ["fail"]})).await;
         cluster.ops(0).match_view(&failing).await["version"] == "1.0.0"

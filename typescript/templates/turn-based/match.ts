@@ -33,6 +33,7 @@ export default class Boxes implements Match<Types> {
 
   join(ctx: Context<Types>, { seat, name }: Player): void {
     this.state.players.set(seat, { name });
+    ctx.setLabel({ players: this.state.players.size });
     if (this.state.players.size === 2) this.beginRound(ctx);
     else if (this.away.has(this.state.turn)) this.giveTurn(ctx, this.state.turn);
   }
@@ -47,6 +48,7 @@ export default class Boxes implements Match<Types> {
   leave(ctx: Context<Types>, seat: Seat): void {
     this.state.players.delete(seat);
     this.away.delete(seat);
+    ctx.setLabel({ players: this.state.players.size });
     if (this.state.players.size < 2) {
       this.state.turn = 0;
       clearTimeout(this.clock);

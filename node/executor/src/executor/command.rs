@@ -329,8 +329,11 @@ pub(super) enum ParkingCommand {
     },
     /// Drop a match that the store has as sleeping.
     Asleep { epoch: u64 },
-    /// Release a match that has slept. It waits for this long for its upgrade.
-    Wake { upgrade_within: Duration },
+    /// Release a match that has slept. It waits for this long for its upgrade. A zone's world may have other rules by now.
+    Wake {
+        upgrade_within: Duration,
+        rules: Option<crate::room::ZoneRules>,
+    },
     /// It need not wait any longer.
     Proceed,
 }

@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 
 use super::Executor;
 use super::command::{ControlCommand, EachMatch, FrozenSleeper, ParkingCommand, SuspendedMatch};
-use crate::room::{Awake, Bedtime};
+use crate::room::{Awake, Bedtime, ZoneRules};
 
 impl Executor {
     /// Has all matches keep the seats of absent players for a while, also those that arrive later.
@@ -58,10 +58,10 @@ impl Executor {
     }
 
     /// Releases a match that has slept. It takes no event for `upgrade_within`, or until [`Executor::proceed`].
-    pub fn release_woken(&self, match_id: MatchId, upgrade_within: Duration) {
+    pub fn release_woken(&self, match_id: MatchId, upgrade_within: Duration, rules: Option<ZoneRules>) {
         self.control(
             match_id,
-            ControlCommand::Parking(ParkingCommand::Wake { upgrade_within }),
+            ControlCommand::Parking(ParkingCommand::Wake { upgrade_within, rules }),
         );
     }
 

@@ -391,7 +391,7 @@ impl Room {
         if part.seat(seat).is_none_or(|seated| seated.away_since_ms.is_some()) {
             return;
         }
-        if let Some(event) = self.grace.lose_connection(now_ms, part, seat) {
+        if let Some(event) = self.grace.lose_connection(now_ms, &self.game, seat) {
             self.apply(now_ms, event, out);
         }
         self.run_follow_ups(now_ms, out);

@@ -8,6 +8,7 @@ use std::cmp::Ordering;
 
 use rookery_protocol::Seat;
 use rookery_protocol::client::LeaveReason;
+use rookery_protocol::client::Role;
 use rookery_runtime::matches::event::{Event, Topic};
 use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::HostPart;
@@ -96,8 +97,13 @@ impl Grace {
     }
 
     /// Returns the event for a seat that has lost its connection, unless that is put off.
-    pub(super) fn lose_connection(&mut self, now_ms: u64, part: &HostPart, seat: Seat) -> Option<Event> {
-        if part.start().grace_ms > 0 {
+    pub(super) fn lose_connection(&mut self, now_ms: u64, game: &Match, seat: Seat) -> Option<Event> {
+        let is_spectator = game
+            .part()
+            .seat(seat)
+            .is_some_and(|seated| seated.role == Role::Spectator);
+        // Only a player's seat lasts.
+        if game.part().start().grace_ms > 0 && !(is_spectator && game.module().manifest().has_lasting_seats()) {
             let topic = Topic::SeatAway { seat };
             return Some(Event::Signal { topic });
         }

@@ -96,7 +96,13 @@ impl Room {
         if !self.life.is_running() || !self.drain_follow_ups(now_ms, &has_time, out) {
             return;
         }
-        while let Some(seat) = self.grace.lapsed_seat(now_ms, self.game.part()) {
+        loop {
+            if !self.ring_before_deadline(now_ms, &has_time, out) {
+                return;
+            }
+            let Some(seat) = self.grace.lapsed_seat(now_ms, self.game.part()) else {
+                break;
+            };
             if !self.life.is_running() {
                 return;
             }
@@ -137,6 +143,26 @@ impl Room {
         {
             self.save_now(now_ms, out);
         }
+    }
+
+    /// Fires the timers that were due before a grace period or the empty time has ended, since a match may sleep through both.
+    /// Returns whether none is left.
+    fn ring_before_deadline(&mut self, now_ms: u64, has_time: &impl Fn() -> bool, out: &mut Vec<RoomEffect>) -> bool {
+        while let Some(ends_ms) = self
+            .grace
+            .ends_ms(self.game.part())
+            .filter(|ends_ms| *ends_ms <= now_ms)
+            && let Some(id) = self.game.part().due_timer(ends_ms.saturating_sub(1))
+            && self.game.module().manifest().sleep_after_ms().is_some()
+            && !self.game.part().is_finishing()
+            && self.life.is_running()
+        {
+            self.apply(now_ms, Event::Timer { id }, out);
+            if !self.drain_follow_ups(now_ms, has_time, out) || !has_time() {
+                return false;
+            }
+        }
+        true
     }
 
     /// Timers, paced inputs and the tick.

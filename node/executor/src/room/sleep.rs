@@ -22,8 +22,9 @@ const WOKEN_FOR_MS: u64 = 1_000;
 /// How long a match stays awake after a request from somebody who is not connected, unless `sleepAfterMs` is shorter. More often follow.
 const AFTER_REQUEST_MS: u64 = 5_000;
 
-/// A match stays awake for what is due within this time. It is longer than the time by which a sleeper is woken early.
-const SOON_MS: u64 = 3_000;
+/// A match stays awake for what is due within its `sleepAfterMs`, between these bounds. The lower one is more than a sleeper is woken early.
+const SOON_MIN_MS: u64 = 3_000;
+const SOON_MAX_MS: u64 = 60_000;
 
 /// The pauses between two looks at a match that is due to sleep, and has not. They double.
 const PAUSE_MIN_MS: u64 = 50;
@@ -268,7 +269,8 @@ impl Room {
         if let Some(why) = why.or_else(|| self.what_is_under_way()) {
             return Err(why);
         }
-        let soon_ms = if bedtime.is_ordered { 0 } else { now_ms + SOON_MS };
+        let within_ms = self.drowsiness.after_ms.unwrap_or(0).clamp(SOON_MIN_MS, SOON_MAX_MS);
+        let soon_ms = if bedtime.is_ordered { 0 } else { now_ms + within_ms };
         let deadline_ms = self.grace.ends_ms(self.game.part());
         if deadline_ms.is_some_and(|deadline_ms| deadline_ms < soon_ms) {
             return Err(self.drowsiness.refuse(now_ms, Awake::Deadline));
@@ -301,6 +303,7 @@ impl Room {
             since_ms: now_ms,
             pausing: notes.pausing,
             empty_since_ms: self.grace.empty_since_ms(),
+            upgrade: self.upgrade_watch.for_sleep(),
         };
         Ok(Sleeper {
             content,

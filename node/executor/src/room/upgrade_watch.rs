@@ -81,6 +81,23 @@ impl UpgradeWatch {
         Self::new(last, None, Err("the match has changed its node"))
     }
 
+    /// What a match keeps of its watch while it sleeps.
+    pub(super) fn for_sleep(&self) -> Option<LastUpgrade> {
+        let last = self.last().filter(|_| self.due_ms().is_some())?;
+        Some(LastUpgrade {
+            warnings: Vec::new(),
+            ..last.clone()
+        })
+    }
+
+    /// Continues the watch of a match that has slept, with the time that it had left.
+    pub(super) fn after_sleep(part: &HostPart) -> Option<Self> {
+        let nap = part.nap()?;
+        let mut last = nap.upgrade.clone()?;
+        last.at_ms += part.now_ms().saturating_sub(nap.since_ms);
+        Some(Self::new(last, None, Err("the match has slept")))
+    }
+
     fn new(last: LastUpgrade, old: Option<Module>, since: Result<SinceUpgrade, &'static str>) -> Self {
         let watch = (last.state == UpgradeState::Watched).then_some(Watch {
             _old: old,

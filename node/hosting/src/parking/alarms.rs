@@ -31,9 +31,10 @@ const BATCH_LEN: usize = 4;
 const BATCHES: usize = 2;
 const BATCHES_MAX: usize = 32;
 
-/// The pauses between two counts: at most, and after this node has changed the number.
+/// The pauses between two counts: the usual one, and the least after this node has changed the number. A count reads all sleepers.
 const COUNT_EVERY: Duration = Duration::from_secs(60);
 const COUNT_AFTER_CHANGE: Duration = Duration::from_secs(2);
+const PAUSE_FOR_EACH: Duration = Duration::from_micros(500);
 
 /// Wakes the matches that are due, until the node stops.
 #[boxed]
@@ -93,7 +94,9 @@ pub async fn count_sleepers(matches: Arc<Matches>) {
             metrics.matches_sleeping.set(count.all as i64);
             metrics.matches_unwakeable.set(count.troubled as i64);
         }
-        sleep(COUNT_AFTER_CHANGE).await;
-        let _ = tokio::time::timeout(COUNT_EVERY, matches.waking.changed()).await;
+        let counted = u32::try_from(matches.context.metrics().matches_sleeping.get()).unwrap_or(u32::MAX);
+        let pause = (PAUSE_FOR_EACH * counted).clamp(COUNT_AFTER_CHANGE, COUNT_EVERY);
+        sleep(pause).await;
+        let _ = tokio::time::timeout(COUNT_EVERY - pause, matches.waking.changed()).await;
     }
 }

@@ -4,6 +4,7 @@
 //! loaded it, and otherwise an image is.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use rookery_base::metrics::SleepOutcome;
@@ -25,8 +26,9 @@ use crate::matches::Matches;
 use crate::modules::beside_matches;
 use crate::moving::settle;
 
-/// Matches that are taken for one transaction. All of them are frozen until the last is encoded.
+/// Matches that are taken for one transaction, and for how long. All of them are frozen until the last is encoded, and a join waits.
 const BATCH_LEN_MAX: usize = 16;
+const FROZEN_FOR: Duration = Duration::from_millis(30);
 
 /// Transactions that are under way at once.
 const BATCHES_MAX: usize = 2;
@@ -80,7 +82,14 @@ impl Matches {
         self.context.spawn(async move {
             let _ = told.send(match take(&matches, id, bedtime).await {
                 None => Ok(false),
-                Some(Ok(sleep)) => Ok(write(&matches, vec![sleep]).await == 1),
+                Some(Ok(sleep)) => match write(&matches, vec![sleep]).await {
+                    // Another try could skip the time twice.
+                    0 if skip_ms > 0 => Err(Refusal::new(
+                        ErrorCode::Internal,
+                        "it is not known whether the match has fallen asleep",
+                    )),
+                    count => Ok(count == 1),
+                },
                 Some(Err(why @ (Awake::NeverSleeps | Awake::NotStored | Awake::Unstorable))) => {
                     Err(awake(ErrorCode::MatchRefused, &why))
                 }
@@ -92,7 +101,7 @@ impl Matches {
 }
 
 async fn sleep_batch(matches: Arc<Matches>, ids: Vec<MatchId>) {
-    let (mut batch, mut bytes) = (Vec::new(), 0);
+    let (mut batch, mut bytes, mut began) = (Vec::new(), 0, Instant::now());
     for id in ids {
         if let Some(Ok(sleep)) = take(&matches, id, Bedtime::default()).await {
             bytes += match &sleep.state {
@@ -101,9 +110,9 @@ async fn sleep_batch(matches: Arc<Matches>, ids: Vec<MatchId>) {
             };
             batch.push(sleep);
         }
-        if is_full(batch.len(), bytes as u64) {
+        if is_full(batch.len(), bytes as u64) || began.elapsed() > FROZEN_FOR {
             write(&matches, std::mem::take(&mut batch)).await;
-            bytes = 0;
+            (bytes, began) = (0, Instant::now());
         }
     }
     write(&matches, batch).await;
@@ -244,5 +253,12 @@ async fn write(matches: &Arc<Matches>, batch: Vec<Sleep>) -> usize {
         }
     }
     matches.waking.note_change();
+    let players = Vec::from_iter(seated.iter().map(|(_, player)| *player));
+    if !players.is_empty() {
+        let matches = Arc::clone(matches);
+        Arc::clone(&matches.context).spawn(async move {
+            let _ = rookery_cluster::retry::until_answered(|| matches.rouse_for_barred(&players), |_| {}).await;
+        });
+    }
     asleep.len()
 }

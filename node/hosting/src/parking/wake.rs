@@ -23,7 +23,7 @@ use rookery_protocol::trouble::{Occurrence, TroubleKind};
 use rookery_protocol::{Digest, MatchId, PlayerId};
 use rookery_runtime::matches::part::HostPart;
 use rookery_runtime::wasm::{Image, Manifest};
-use rookery_store::{MatchRow, SleeperRow};
+use rookery_store::{MatchKind, MatchRow, SleeperRow, StoreError};
 use tokio::sync::{Notify, watch};
 
 use super::queue::{Taker, taker_of};
@@ -41,8 +41,8 @@ const TRIES: u32 = 3;
 /// How long the timers and requests of a match wait for its upgrade, whose version may have to be compiled.
 const UPGRADED_WITHIN: Duration = Duration::from_secs(10);
 
-/// An upgrade meets a match that is getting its backup.
-const UPGRADE_TRIES: u32 = 20;
+/// An upgrade meets a match that is getting its backup, or a database that is away. The pauses grow, to a minute in all.
+const UPGRADE_TRIES: u32 = 35;
 
 /// How often a request looks for the owner of a match.
 const ASKS_MAX: u32 = 3;
@@ -231,7 +231,7 @@ impl Matches {
             return Ok(());
         }
         let message =
-            format!("the player has {count} sleeping matches (limits.sleeping_per_player): finish or leave some");
+            format!("the player has {count} sleeping matches (limits.sleeping_per_player): some must end first");
         Err(Refusal::new(ErrorCode::MatchTooMany, message).with("sleeping", count))
     }
 
@@ -249,14 +249,28 @@ impl Matches {
     }
 
     async fn kick_if_barred(&self, id: MatchId, change: &PlayerAccess) {
-        let reason = match change.access {
-            Access::Erased => "erased",
-            Access::Banned { until_ms, .. } if until_ms.is_none_or(|until_ms| until_ms > self.context.unix_ms()) => {
-                "banned"
+        if let Some(reason) = self.why_barred(change) {
+            self.executor.kick(id, change.player, reason.into()).await;
+        }
+    }
+
+    fn why_barred(&self, change: &PlayerAccess) -> Option<&'static str> {
+        match change.access {
+            Access::Erased => Some("erased"),
+            Access::Banned { until_ms, .. } => until_ms
+                .is_none_or(|until_ms| until_ms > self.context.unix_ms())
+                .then_some("banned"),
+        }
+    }
+
+    /// Has the sleepers of those among these players woken who are barred: a match that was falling asleep has missed their kick.
+    pub(super) async fn rouse_for_barred(&self, players: &[PlayerId]) -> Result<(), StoreError> {
+        for change in self.context.store().barred_among(players).await? {
+            if self.why_barred(&change).is_some() {
+                self.context.store().rouse_sleepers_of(change.player).await?;
             }
-            Access::Banned { .. } => return,
-        };
-        self.executor.kick(id, change.player, reason.into()).await;
+        }
+        Ok(())
     }
 }
 
@@ -289,10 +303,10 @@ async fn wake_batch(matches: Arc<Matches>, turns: Vec<Turn>, cause: Cause) {
             continue;
         };
         let (swap, ours) = takeover_of(&matches, &sleeper.row);
-        match load(&matches, &ours, cause).await {
+        match load(&matches, &ours, sleeper.is_in_doubt, cause).await {
             Ok(Some(players)) => loaded.push((turn, sleeper, swap, players)),
             Ok(None) => turn.tell(Ok(())),
-            Err(refusal) => turn.tell(Err(note_failure(&matches, &sleeper, refusal).await)),
+            Err(refusal) => turn.tell(Err(note_failure(&matches, &sleeper, cause, refusal).await)),
         }
     }
     let swaps = Vec::from_iter(loaded.iter().map(|(turn, _, swap, _)| (turn.id, swap)));
@@ -306,7 +320,9 @@ async fn wake_batch(matches: Arc<Matches>, turns: Vec<Turn>, cause: Cause) {
             continue;
         };
         let upgrade_within = sleeper.upgrade.map_or(Duration::ZERO, |_| UPGRADED_WITHIN);
-        matches.executor.release_woken(row.id, upgrade_within);
+        let zone = row.name.as_deref().filter(|_| row.kind == MatchKind::Zone);
+        let rules = zone.and_then(|name| matches.world_rules().of(name));
+        matches.executor.release_woken(row.id, upgrade_within, rules);
         matches.release_arrived(&row, Vec::new(), None).await;
         matches.context.metrics().count_sleep(SleepOutcome::Woken);
         tracing::debug!(target = %row.id, ?cause, "a match has woken");
@@ -344,7 +360,12 @@ async fn read_state(matches: &Matches, id: MatchId, epoch: u64) -> Result<Option
 }
 
 /// Puts a sleeper on its thread, and returns who has a seat in it. None if it has woken meanwhile.
-async fn load(matches: &Arc<Matches>, ours: &MatchRow, cause: Cause) -> Result<Option<Vec<PlayerId>>, Refusal> {
+async fn load(
+    matches: &Arc<Matches>,
+    ours: &MatchRow,
+    is_in_doubt: bool,
+    cause: Cause,
+) -> Result<Option<Vec<PlayerId>>, Refusal> {
     let module = matches.modules.load(ours.digest, Purpose::RunningMatch).await?;
     let Some(Stored { is_image, bytes, part }) = read_state(matches, ours.id, ours.configuration.epoch - 1).await?
     else {
@@ -370,11 +391,12 @@ async fn load(matches: &Arc<Matches>, ours: &MatchRow, cause: Cause) -> Result<O
             true => SleeperContent::Image(Box::new(Image::decode(&bytes).map_err(unreadable)?)),
             false => SleeperContent::State(bytes),
         };
-        let incarnation = part.start().incarnation;
+        // Writes that were lost may have used the next numbers of its outputs, commits and mail.
+        let incarnation = part.start().incarnation + u32::from(is_in_doubt);
         let room = WokenRoom::new(&version, content, part.resumed(incarnation, context.unix_ms()), config)?;
-        Ok::<_, Refusal>((room, players))
+        Ok::<_, Refusal>((room, players, incarnation))
     };
-    let (room, players) = match cause {
+    let (room, players, incarnation) = match cause {
         Cause::Alarm => beside_matches("waking", work).await??,
         Cause::Request => {
             let _turn = matches.turns.replay.acquire().await;
@@ -382,6 +404,14 @@ async fn load(matches: &Arc<Matches>, ours: &MatchRow, cause: Cause) -> Result<O
         }
     };
     reservation.settle();
+    if is_in_doubt {
+        let written =
+            matches
+                .context
+                .store()
+                .reincarnate_sleeper(ours.id, ours.configuration.epoch - 1, incarnation.into());
+        written.await.map_err(|error| unavailable(&error))?;
+    }
     matches
         .put_on_thread(ours, module, Origin::Woken(Box::new(room)))
         .await?;
@@ -389,7 +419,7 @@ async fn load(matches: &Arc<Matches>, ours: &MatchRow, cause: Cause) -> Result<O
 }
 
 /// Reports why a match did not wake, unless that passes by itself. Returns what the caller is told.
-async fn note_failure(matches: &Matches, sleeper: &SleeperRow, refusal: Refusal) -> Refusal {
+async fn note_failure(matches: &Matches, sleeper: &SleeperRow, cause: Cause, refusal: Refusal) -> Refusal {
     if refusal.code == ErrorCode::Unavailable {
         return refusal;
     }
@@ -405,7 +435,8 @@ async fn note_failure(matches: &Matches, sleeper: &SleeperRow, refusal: Refusal)
         let occurrence = Occurrence::new(TroubleKind::SaveFailed, format!("the match cannot be woken: {why}"));
         matches.logs.trouble(row.id, &row.module, &occurrence);
     }
-    if let Err(error) = matches.context.store().note_wake_failure(row.id, why, is_lasting).await {
+    let counts = is_lasting && cause == Cause::Alarm;
+    if let Err(error) = matches.context.store().note_wake_failure(row.id, why, counts).await {
         tracing::debug!(target = %row.id, %error, "why a match does not wake is not noted");
     }
     matches.waking.note_change();
@@ -422,13 +453,21 @@ async fn note_failure(matches: &Matches, sleeper: &SleeperRow, refusal: Refusal)
 async fn catch_up(turn: Turn, upgrade: Option<(Digest, bool)>, players: Vec<PlayerId>) {
     let (matches, id) = (&turn.matches, turn.id);
     if let Some((digest, is_forced)) = upgrade {
-        for _ in 0..UPGRADE_TRIES {
+        for tries in 1..=UPGRADE_TRIES {
             match upgrade_with(Arc::clone(matches), id, digest, Care::of(is_forced)).await {
-                PeerAnswer::Refused(refusal) if refusal.code == ErrorCode::Unavailable => {
-                    tokio::time::sleep(AGAIN_AFTER).await
+                PeerAnswer::Refused(refusal) if refusal.code == ErrorCode::Unavailable && tries < UPGRADE_TRIES => {
+                    tokio::time::sleep(AGAIN_AFTER * tries).await;
+                    continue;
                 }
-                _ => break,
+                PeerAnswer::Refused(refusal) => {
+                    tracing::warn!(target = %id, %refusal, "a match that has woken keeps its version")
+                }
+                PeerAnswer::NotHere => {
+                    tracing::warn!(target = %id, "a match that has woken has left before its upgrade")
+                }
+                _ => {}
             }
+            break;
         }
         matches.executor.proceed(id);
     }

@@ -145,6 +145,11 @@ impl Hub {
                 "matches of this module are not found by match.quick",
             ));
         }
+        if published.manifest.has_lasting_seats() {
+            self.matches()
+                .check_sleepers(session.player(), &published.manifest)
+                .await?;
+        }
         let options = JoinOptions {
             place: None,
             role: JoinRole::Player,

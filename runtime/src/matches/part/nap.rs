@@ -3,6 +3,7 @@
 //! Invariant: only a stored part has a [`Nap`], until the signal that wakes the match. So the time has passed for whoever continues the
 //! match from that part, also after a crash.
 
+use rookery_protocol::peer::LastUpgrade;
 use serde::{Deserialize, Serialize};
 
 use super::{HostPart, TIME_MS_MAX};
@@ -22,6 +23,9 @@ pub struct Nap {
     /// Since when nobody has had a seat.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub empty_since_ms: Option<u64>,
+    /// The upgrade that is being watched. That time pauses, so that the next players try the new version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<LastUpgrade>,
 }
 
 /// What a call of `save` has said of the match's timers, by cancelling and setting them. Neither takes effect.

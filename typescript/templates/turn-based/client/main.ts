@@ -6,9 +6,11 @@ import { State } from "../shared/state.ts";
 import { colourOf, element, showPauses, showScores, showStatus, signIn } from "./page.ts";
 
 const game = await signIn();
-// A player goes on with their newest game, which wakes if it sleeps.
+// A player goes on with their newest game, which wakes if it sleeps. One who is alone in it looks for others instead.
 const [own] = isInTimeline ? [] : (await game.mine({ module: name })).matches;
-const match = own ? await game.join<Types>(own.match) : await game.quick<Types>(name);
+const isAlone = own?.label.players === "1";
+if (isAlone) await (await game.join(own.match)).leave();
+const match = own && !isAlone ? await game.join<Types>(own.match) : await game.quick<Types>(name);
 showPauses(match);
 const synced = await sync(match, State);
 

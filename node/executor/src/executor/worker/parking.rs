@@ -59,8 +59,13 @@ impl Worker {
                     self.thaw(slot, unheard.epoch);
                 }
             }
-            ParkingCommand::Wake { upgrade_within } => {
-                self.finish_and_step(slot, |room, now_ms, out| room.wake_up(now_ms, upgrade_within, out));
+            ParkingCommand::Wake { upgrade_within, rules } => {
+                self.finish_and_step(slot, |room, now_ms, out| {
+                    room.wake_up(now_ms, upgrade_within, out);
+                    if let Some(rules) = rules.filter(|rules| room.differs_from(*rules)) {
+                        room.follow_world(now_ms, rules, out);
+                    }
+                });
                 self.begin_replicating(slot);
             }
             ParkingCommand::Take { .. } if owned.room.is_end_reported() || !owned.room.is_open() => {}

@@ -52,6 +52,7 @@ fn visit(room: &mut Room, now_ms: u64, number: u64, timer: u8) {
         ..join_request("a", number)
     };
     say(room, now_ms, "a", UpBody::Join(Box::new(request)));
+    room.hold(now_ms, &mut Vec::new());
     assert_eq!(room.why_awake(now_ms), Some(Awake::Connected(1)));
     let (seat, attachment, data) = (
         room.game().part().seat_of(player(1)).unwrap(),
@@ -87,12 +88,14 @@ fn play(module: &Module, seed: u64) -> [u32; 2] {
     let mut random = Xoshiro256PlusPlus::seed_from_u64(seed);
     let (mut room, mut now_ms, mut sleeps) = (room_of(module), 0, [0, 0]);
     let (mut timers, mut rung, mut left_ms) = (BTreeMap::<u8, u64>::new(), Vec::new(), None);
+    room.hold(0, &mut Vec::new());
     for number in 1..=12 {
         let visit_ms = now_ms + random.next_u64() % 25_000;
         while now_ms < visit_ms {
             let mut out = Vec::new();
             now_ms = room.next_wake_ms().unwrap().clamp(now_ms, visit_ms);
             room.wake(now_ms, || true, &mut out);
+            room.hold(now_ms, &mut out);
             room.saved(true);
             assert!(failures(&out).is_empty(), "seed {seed}");
             timers.retain(|id, due_ms| {
@@ -122,6 +125,7 @@ fn play(module: &Module, seed: u64) -> [u32; 2] {
         }
         let timer = b'#' + 1 + (random.next_u32() % 55) as u8;
         visit(&mut room, now_ms, number, timer);
+        room.hold(now_ms, &mut Vec::new());
         timers.insert(timer, now_ms + u64::from(timer) * STEP_MS);
         left_ms = Some(now_ms);
         assert_eq!(
