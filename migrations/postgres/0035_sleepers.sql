@@ -1,6 +1,6 @@
 -- Matches that sleep: docs/internals/sleep.md.
 
--- A row for each match whose owner is `_asleep_`. Its state is in `saves` or `images`. `players` has the ids of those with a seat,
+-- A row for each match whose owner is `_asleep_`. `state` is packed, or empty if it is in `images`. `players` has the ids of those with a seat,
 -- `awaited` of those whom quick play and queues lead back to it, and `label` is JSON.
 -- `failures` counts the tries to wake it that have failed, and `trouble` says why the last one did.
 create table sleepers (
@@ -12,7 +12,8 @@ create table sleepers (
     awaited  text not null,
     label    text not null,
     failures bigint not null,
-    trouble  text
+    trouble  text,
+    state    bytea not null
 );
 
 create index sleepers_due on sleepers (wake_at) where wake_at is not null;

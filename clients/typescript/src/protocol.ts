@@ -1022,6 +1022,8 @@ export interface Answers {
     rejoined?: boolean;
     /** `true` if the module has synced state; absent otherwise. */
     synced?: boolean;
+    /** `true` if the seat outlives the session, because the match sleeps and has a grace period of over five minutes; absent otherwise. A client should then detach, unless the player wants to give the seat up. */
+    lasting?: boolean;
   };
   /** Answer to `match.abort`. The node has noted the abort. The answer to the join says whether it came in time. */
   "match.aborting": Record<never, never>;

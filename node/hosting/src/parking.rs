@@ -5,10 +5,11 @@
 //! are one compare-and-swap each. Between them no node runs the match, and after the second its image is void.
 //!
 //! A match that nobody needs is given up and claimed in the same way, while its clock goes on: `sleep` puts it to sleep, `wake` wakes it,
-//! and `alarms` does so for its timers. docs/internals/sleep.md has that design.
+//! `alarms` does so for its timers, and `packed` is what is stored. docs/internals/sleep.md has that design.
 
 mod alarms;
 mod image;
+mod packed;
 mod queue;
 mod resume;
 mod shortfall;

@@ -123,6 +123,7 @@ served! {
     write_audit_served write_claim_served write_content_served write_off_served write_pin_served write_players_served
     discard_parked_served park_matches_served
     count_sleepers_of_served note_wake_failure_served played_matches_served read_sleepers_served sleep_matches_served
+    read_sleeper_state_served reincarnate_sleeper_served rouse_sleepers_of_served
     matches_awaiting_served write_sleeper_upgrade_served
     write_release_served write_swaps_served write_value_served
 }

@@ -44,7 +44,7 @@ pub struct Saved {
 
 /// Each row `[id, epoch, incarnation, event, saved by, where its state begins in $2, its length, that of the part after it]`.
 /// The match's row is locked meanwhile.
-pub(super) const WRITE: Sql = Sql {
+const WRITE: Sql = Sql {
     sqlite: "insert into saves (match_id, epoch, incarnation, event, saved_by, state, part, saved_at, life)
              select m.id, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, substr($2, r.value ->> 5, r.value ->> 6),
                  substr($2, (r.value ->> 5) + (r.value ->> 6), r.value ->> 7), (select now_ms from clock),
@@ -111,7 +111,7 @@ impl Store {
 }
 
 /// The arguments of [`WRITE`].
-pub(super) fn arguments(saves: &[Save]) -> Vec<Arg> {
+fn arguments(saves: &[Save]) -> Vec<Arg> {
     // To SQLite a part of an empty blob is null.
     let mut bytes = vec![0];
     let rows = Arg::list(saves.iter().map(|save| {

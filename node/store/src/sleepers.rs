@@ -1,10 +1,11 @@
 //! Matches that sleep. Like a parked match, a sleeper has no owner, and waking it is one compare-and-swap ([`Store::swap_and_read`]).
 //!
-//! Invariants: a match falls asleep in the transaction that saves it, so its newest save or image is its whole state. It has a row in
+//! Invariants: a match falls asleep in the transaction that saves it, which deletes what was saved before. It has a row in
 //! `sleepers` exactly while it sleeps; a trigger deletes that. A node of 0.4.0 takes it for a parked match without an image, and leaves it.
 
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
 use rookery_boxed::boxed;
 use rookery_protocol::{Digest, MatchId, PlayerId};
 use serde::{Deserialize, Serialize};
@@ -14,7 +15,6 @@ use super::images::{self, ImageSave};
 use super::matches::row::{PARKED_GENERATION, SLEEPING_OWNER};
 use super::matches::{Configuration, MatchRow, columns, match_row};
 use super::personal::marks::in_list;
-use super::saves::{self, Save};
 use super::sql::{Arg, Row, Sql, Transaction, args};
 use super::{Store, StoreError, pairs, transact};
 
@@ -35,10 +35,12 @@ pub struct Sleep {
     pub wakes_in_ms: Option<u64>,
 }
 
-/// The state of a sleeper, under the epoch after that of [`Sleep::from`].
+/// The state of a sleeper.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum SleepState {
-    Saved(Save),
+    /// Never empty. Whoever wakes the match saves it in the usual form first.
+    Packed(Bytes),
+    /// Under the epoch after that of [`Sleep::from`].
     Image(ImageSave),
 }
 
@@ -83,15 +85,17 @@ pub struct SleeperCount {
     pub troubled: u64,
 }
 
-/// Each row `[id, epoch, time until it wakes, players, label, awaited]`.
+/// Each row `[id, epoch, time until it wakes, players, label, awaited, where its state begins in $3, its length]`.
 const WRITE: Sql = Sql {
-    sqlite: "insert into sleepers (match_id, slept_at, wake_at, region, players, label, awaited, failures)
-             select m.id, c.now_ms, c.now_ms + (r.value ->> 2), $2, r.value ->> 3, r.value ->> 4, r.value ->> 5, 0
+    sqlite: "insert into sleepers (match_id, slept_at, wake_at, region, players, label, awaited, failures, state)
+             select m.id, c.now_ms, c.now_ms + (r.value ->> 2), $2, r.value ->> 3, r.value ->> 4, r.value ->> 5, 0,
+                 substr($3, r.value ->> 6, r.value ->> 7)
              from json_each($1) as r cross join matches m on m.id = r.value ->> 0, clock c
              where m.epoch = r.value ->> 1 and +m.owner = '_asleep_' and +m.ended_at is null
              on conflict do nothing returning match_id",
-    postgres: "insert into sleepers (match_id, slept_at, wake_at, region, players, label, awaited, failures)
-               select m.id, (select now_ms from clock), (select now_ms from clock) + (r.v ->> 2)::bigint, $2, r.v ->> 3, r.v ->> 4, r.v ->> 5, 0
+    postgres: "insert into sleepers (match_id, slept_at, wake_at, region, players, label, awaited, failures, state)
+               select m.id, (select now_ms from clock), (select now_ms from clock) + (r.v ->> 2)::bigint, $2, r.v ->> 3, r.v ->> 4, r.v ->> 5, 0,
+                   substr($3, (r.v ->> 6)::int, (r.v ->> 7)::int)
                from jsonb_array_elements($1::jsonb) as r (v),
                    lateral (select id, epoch, owner, ended_at from matches where id = r.v ->> 0 offset 0) as m
                where m.epoch = (r.v ->> 1)::bigint and m.owner = '_asleep_' and m.ended_at is null
@@ -102,6 +106,9 @@ const LEAVE_QUICK_PLAY: Sql = in_list!(
     "update matches set quick_key = null where id",
     "and quick_key || '' is not null"
 );
+
+const DROP_SAVES: Sql = in_list!("delete from saves where match_id");
+const DROP_IMAGES: Sql = in_list!("delete from images where match_id");
 
 /// A consistent zone wakes from its state, and then writes a new base.
 const DROP_JOURNALS: Sql = in_list!("delete from journals where match_id");
@@ -142,6 +149,9 @@ const READ: Sql = sleepers!(
 const LIST: Sql = sleepers!("(select * from sleepers where match_id > $1 order by match_id limit $2) as s");
 const LIST_TROUBLED: Sql =
     sleepers!("(select * from sleepers where trouble is not null and match_id > $1 order by match_id limit $2) as s");
+
+const READ_STATE: Sql =
+    Sql::both("select state from sleepers where match_id = $1 and (select epoch from matches where id = $1) = $2");
 
 const DUE: Sql = Sql::both(
     "select match_id, region, (select now_ms from clock) - wake_at as late from sleepers
@@ -230,6 +240,17 @@ impl Store {
     pub async fn read_sleepers(&self, ids: &[MatchId]) -> Result<Vec<SleeperRow>, StoreError> {
         let rows = self.read("read_sleepers", &READ, vec![Arg::list(ids)]).await?;
         rows.iter().map(sleeper_row).collect()
+    }
+
+    /// The packed state of a match that sleeps under this epoch. It is empty if the match has an image instead.
+    #[near]
+    pub async fn read_sleeper_state(&self, id: MatchId, epoch: u64) -> Result<Option<Bytes>, StoreError> {
+        let rows = self
+            .read("read_sleepers", &READ_STATE, args![id.to_string(), epoch])
+            .await?;
+        rows.first()
+            .map(|row| row.get::<Vec<u8>>("state").map(Bytes::from))
+            .transpose()
     }
 
     /// The sleepers after this id, ordered by id.
@@ -384,7 +405,13 @@ async fn fall_asleep(
         .map(|sleep| pairs::giving_up(sleep.id, &sleep.from, SLEEPING_OWNER, PARKED_GENERATION));
     transaction.rows(&pairs::SWAP, vec![Arg::list(swaps)]).await?;
     let ids = |players: &[PlayerId]| Vec::from_iter(players.iter().map(PlayerId::to_string)).join(" ");
+    // To SQLite a part of an empty blob is null.
+    let mut states = vec![0];
     let rows = Arg::list(sleeps.iter().map(|sleep| {
+        let begin = states.len();
+        if let SleepState::Packed(state) = &sleep.state {
+            states.extend_from_slice(state);
+        }
         let (players, label) = (ids(&sleep.players), json!(sleep.label).to_string());
         (
             sleep.id,
@@ -393,23 +420,23 @@ async fn fall_asleep(
             players,
             label,
             ids(&sleep.awaited),
+            begin + 1,
+            states.len() - begin,
         )
     }));
-    let written = transaction.rows(&WRITE, args![rows, region]).await?;
+    let written = transaction.rows(&WRITE, args![rows, region, states]).await?;
     let asleep: BTreeSet<MatchId> = written
         .iter()
         .map(|row| row.parse("match_id"))
         .collect::<Result<_, _>>()?;
-    let mut states = Vec::new();
+    for sql in [&LEAVE_QUICK_PLAY, &DROP_SAVES, &DROP_IMAGES, &DROP_JOURNALS] {
+        transaction.change(sql, vec![Arg::list(&asleep)]).await?;
+    }
     for sleep in sleeps.iter().filter(|sleep| asleep.contains(&sleep.id)) {
-        match &sleep.state {
-            SleepState::Saved(save) => states.push(save.clone()),
-            SleepState::Image(image) => _ = images::write(transaction, image).await?,
+        if let SleepState::Image(image) = &sleep.state {
+            images::write(transaction, image).await?;
         }
     }
-    transaction.rows(&saves::WRITE, saves::arguments(&states)).await?;
-    transaction.change(&LEAVE_QUICK_PLAY, vec![Arg::list(&asleep)]).await?;
-    transaction.change(&DROP_JOURNALS, vec![Arg::list(&asleep)]).await?;
     Ok(asleep)
 }
 

@@ -13,20 +13,23 @@ suite! {
     a_copy_of_the_database_has_the_sleepers_and_wakes_them,
 }
 
-fn sleep_of(row: &MatchRow) -> Sleep {
-    let save = Save {
-        id: row.id,
-        epoch: row.configuration.epoch + 1,
+fn save_of(id: MatchId) -> Save {
+    Save {
+        id,
+        epoch: 1,
         incarnation: 0,
         event: 9,
         saved_by: "1.0.0".into(),
-        state: Bytes::from_static(b"state"),
-        part: Bytes::from_static(b"part"),
-    };
+        state: "state".into(),
+        part: "part".into(),
+    }
+}
+
+fn sleep_of(row: &MatchRow) -> Sleep {
     Sleep {
         id: row.id,
         from: row.configuration.clone(),
-        state: SleepState::Saved(save),
+        state: SleepState::Packed(row.id.to_string().into()),
         players: Vec::new(),
         awaited: Vec::new(),
         label: vec![("turn".into(), "'ä\"".into())],
@@ -72,10 +75,20 @@ async fn a_match_falls_asleep_and_wakes_by_one_swap_each(place: &Place) {
     let store = place.open().await;
     let (first, moved) = (created(&store).await, created(&store).await);
     wake(&store, &moved, "b").await;
-    let sleeps = [sleep_of(&first), sleep_of(&moved)];
+    store
+        .save_matches(&[
+            save_of(first.id),
+            Save {
+                epoch: 2,
+                ..save_of(moved.id)
+            },
+        ])
+        .await
+        .unwrap();
+    let sleeps = [sleep_of(&moved), sleep_of(&first)];
     let asleep = store.sleep_matches(&sleeps, Some("eu".into())).await.unwrap();
     assert_eq!(asleep, BTreeSet::from([first.id]));
-    assert!(store.read_save(moved.id).await.unwrap().is_none());
+    assert!(store.read_save(moved.id).await.unwrap().is_some());
 
     let stored = read(&store, first.id).await.unwrap();
     assert!(stored.row.is_sleeping() && !stored.row.is_parked());
@@ -83,17 +96,17 @@ async fn a_match_falls_asleep_and_wakes_by_one_swap_each(place: &Place) {
         (&stored.label, stored.region.as_deref()),
         (&sleeps[0].label, Some("eu"))
     );
-    let SleepState::Saved(save) = &sleeps[0].state else {
-        unreachable!()
-    };
-    let late = Save {
-        epoch: 1,
-        event: 10,
-        state: Bytes::new(),
-        ..save.clone()
-    };
-    store.save_matches(&[late]).await.unwrap();
-    assert_eq!(store.read_save(first.id).await.unwrap().unwrap().state, save.state);
+    assert_eq!(
+        store.read_sleeper_state(first.id, 2).await.unwrap().unwrap(),
+        first.id.to_string()
+    );
+    assert_eq!(store.read_sleeper_state(first.id, 1).await.unwrap(), None);
+    assert_eq!(
+        store.save_matches(&[save_of(first.id)]).await.unwrap().len(),
+        1,
+        "its last owner's save comes late"
+    );
+    assert!(store.read_save(first.id).await.unwrap().is_none());
 
     for (epoch, incarnation) in [(2, 1), (2, 1), (1, 5)] {
         store.reincarnate_sleeper(first.id, epoch, incarnation).await.unwrap();
@@ -208,13 +221,19 @@ async fn a_copy_of_the_database_has_the_sleepers_and_wakes_them(place: &Place) {
     let source = Place::sqlite();
     let store = source.open().await;
     let id = sleeper(&store, |sleep| sleep.wakes_in_ms = Some(0)).await;
-    let (stored, saved) = (read(&store, id).await.unwrap(), store.read_save(id).await.unwrap());
+    let (stored, saved) = (
+        read(&store, id).await.unwrap(),
+        store.read_sleeper_state(id, 2).await.unwrap(),
+    );
     store.close().await;
     copy(&source.url, &place.url, |_| {}).await.unwrap();
 
     let store = place.open().await;
     assert_eq!(
-        (read(&store, id).await.as_ref(), store.read_save(id).await.unwrap()),
+        (
+            read(&store, id).await.as_ref(),
+            store.read_sleeper_state(id, 2).await.unwrap()
+        ),
         (Some(&stored), saved)
     );
     assert_eq!(store.due_sleepers(1_000, 9).await.unwrap()[0].id, id);

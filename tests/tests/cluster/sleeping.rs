@@ -420,7 +420,9 @@ async fn a_state_that_does_not_load_is_kept_as_an_image_and_one_that_is_damaged_
 
     let mut database = SqlConnection::open(cluster.store_url()).await;
     database
-        .run(&format!("update saves set part = state where match_id = '{damaged}'"))
+        .run(&format!(
+            "update sleepers set state = substr(state, 1, 99) where match_id = '{damaged}'"
+        ))
         .await;
     for failures in 1..=5 {
         sleeper_timer_due(&mut database, &damaged).await;

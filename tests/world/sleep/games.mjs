@@ -13,8 +13,8 @@ const PAIRS = 20;
 const LINES = [1, 3, 5, 19, 21, 23, 37, 39, 41, 43];
 
 /** All tables in which a sleeping game has a row. `copyGames` checks that. */
-const TABLES = ["matches", "sleepers", "saves", "match_players"];
-const OTHER_TABLES = ["images", "journals", "recordings", "match_logs", "applied_effects", "names"];
+const TABLES = ["matches", "sleepers", "match_players"];
+const OTHER_TABLES = ["saves", "images", "journals", "recordings", "match_logs", "applied_effects", "names"];
 
 /** @type {(subject: Subject, players: any[]) => Promise<Played>} Two players draw some lines, and leave the game to sleep. */
 async function playOne({ node }, players) {

@@ -16,10 +16,11 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::trouble::{Occurrence, TroubleKind};
 use rookery_runtime::matches::event::Event;
 use rookery_runtime::matches::machine::{Applied, Match};
-use rookery_store::{Configuration, ImageSave, Save, Sleep, SleepState};
+use rookery_store::{Configuration, ImageSave, Sleep, SleepState};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
+use super::packed::pack;
 use super::queue::is_full;
 use super::resume::may_resume;
 use crate::matches::Matches;
@@ -105,7 +106,7 @@ async fn sleep_batch(matches: Arc<Matches>, ids: Vec<MatchId>) {
     for id in ids {
         if let Some(Ok(sleep)) = take(&matches, id, Bedtime::default()).await {
             bytes += match &sleep.state {
-                SleepState::Saved(save) => save.state.len() + save.part.len(),
+                SleepState::Packed(packed) => packed.len(),
                 SleepState::Image(image) => image.image.len() + image.part.len(),
             };
             batch.push(sleep);
@@ -178,23 +179,15 @@ fn encode(FrozenSleeper { module, sleeper, .. }: FrozenSleeper, from: Configurat
             part: encoded,
         }),
         SleeperContent::State(state) => {
-            let save = Save {
-                id,
-                epoch,
-                incarnation: part.start().incarnation.into(),
-                event,
-                saved_by: module.manifest().version.clone(),
-                state,
-                part: encoded,
-            };
+            let packed = pack(&state, &encoded).map_err(|error| error.to_string())?;
             let (now_ms, mut applied) = (part.now_ms(), Applied::default());
             let mut copy = Match::restore(&module, part).map_err(|failure| failure.to_string())?;
-            let (saved_by, state) = (save.saved_by.clone(), save.state.clone());
+            let saved_by = module.manifest().version.clone();
             copy.apply(now_ms, Event::Load { saved_by, state }, &mut applied);
             if let Some(why) = applied.refused.or(applied.failure.map(|failure| failure.to_string())) {
                 return Err(why);
             }
-            SleepState::Saved(save)
+            SleepState::Packed(packed)
         }
     };
     Ok(Sleep {
@@ -242,7 +235,7 @@ async fn write(matches: &Arc<Matches>, batch: Vec<Sleep>) -> usize {
         if asleep.contains(&id) {
             matches.executor.asleep(id, from.epoch);
             matches.context.metrics().count_sleep(match state {
-                SleepState::Saved(_) => SleepOutcome::Saved,
+                SleepState::Packed(_) => SleepOutcome::Saved,
                 SleepState::Image(_) => SleepOutcome::Imaged,
             });
             tracing::debug!(target = %id, "a match has fallen asleep");

@@ -23,9 +23,10 @@ use rookery_protocol::trouble::{Occurrence, TroubleKind};
 use rookery_protocol::{Digest, MatchId, PlayerId};
 use rookery_runtime::matches::part::HostPart;
 use rookery_runtime::wasm::{Image, Manifest};
-use rookery_store::{MatchKind, MatchRow, SleeperRow, StoreError};
+use rookery_store::{MatchKind, MatchRow, Save, SleeperRow, StoreError};
 use tokio::sync::{Notify, watch};
 
+use super::packed::{unpack, unpacked_bytes};
 use super::queue::{Taker, taker_of};
 use super::resume::{claim, may_resume, takeover_of, takers_among};
 use crate::matches::Matches;
@@ -214,7 +215,8 @@ impl Matches {
     /// `unavailable`, `internal`.
     pub async fn part_of_sleeper(&self, row: &MatchRow) -> Result<HostPart, Refusal> {
         let stored = read_state(self, row.id, row.configuration.epoch).await?;
-        HostPart::decode(&stored.ok_or_else(not_now)?.part).map_err(unreadable)
+        let (_, part) = beside_matches("waking", || stored.ok_or_else(not_now)?.open()).await??;
+        HostPart::decode(&part).map_err(unreadable)
     }
 
     /// Refuses a player another match of a module that sleeps, if they have as many sleepers as they may.
@@ -333,29 +335,48 @@ async fn wake_batch(matches: Arc<Matches>, turns: Vec<Turn>, cause: Cause) {
 }
 
 /// What the store has of a sleeper.
-struct Stored {
-    is_image: bool,
-    bytes: Bytes,
-    part: Bytes,
+enum Stored {
+    Packed(Bytes),
+    Image { image: Bytes, part: Bytes },
+}
+
+impl Stored {
+    /// Returns the match logic, and the encoded part.
+    fn open(self) -> Result<(SleeperContent, Bytes), Refusal> {
+        Ok(match self {
+            Self::Packed(packed) => {
+                let (state, part) = unpack(&packed).map_err(unreadable)?;
+                (SleeperContent::State(state), part)
+            }
+            Self::Image { image, part } => (
+                SleeperContent::Image(Box::new(Image::decode(&image).map_err(unreadable)?)),
+                part,
+            ),
+        })
+    }
 }
 
 /// Reads the state with which a match has fallen asleep under this epoch. None if it has woken since.
 async fn read_state(matches: &Matches, id: MatchId, epoch: u64) -> Result<Option<Stored>, Refusal> {
     let store = matches.context.store();
-    let saved = store.read_save(id).await.map_err(|error| unavailable(&error))?;
-    if let Some(saved) = saved.filter(|saved| saved.epoch >= epoch) {
-        let (is_image, bytes, part) = (false, saved.state, saved.part);
-        return Ok((saved.epoch == epoch).then_some(Stored { is_image, bytes, part }));
+    let read = async || {
+        store
+            .read_sleeper_state(id, epoch)
+            .await
+            .map_err(|error| unavailable(&error))
+    };
+    match read().await? {
+        None => return Ok(None),
+        Some(packed) if !packed.is_empty() => return Ok(Some(Stored::Packed(packed))),
+        Some(_) => {}
     }
-    let image = store.read_image(id).await.map_err(|error| unavailable(&error))?;
-    if let Some(image) = image.filter(|image| image.epoch == epoch) {
-        let (is_image, bytes, part) = (true, image.image, image.part);
-        return Ok(Some(Stored { is_image, bytes, part }));
-    }
-    let row = store.read_match(id).await.map_err(|error| unavailable(&error))?;
-    match row.is_some_and(|row| row.is_sleeping() && row.configuration.epoch == epoch) {
-        true => Err(unreadable("the database does not have it")),
-        false => Ok(None),
+    match store.read_image(id).await.map_err(|error| unavailable(&error))? {
+        Some(stored) if stored.epoch == epoch => Ok(Some(Stored::Image {
+            image: stored.image,
+            part: stored.part,
+        })),
+        _ if read().await?.is_some() => Err(unreadable("the database does not have it")),
+        _ => Ok(None),
     }
 }
 
@@ -366,17 +387,16 @@ async fn load(
     is_in_doubt: bool,
     cause: Cause,
 ) -> Result<Option<Vec<PlayerId>>, Refusal> {
+    let (id, epoch, store) = (ours.id, ours.configuration.epoch - 1, matches.context.store());
     let module = matches.modules.load(ours.digest, Purpose::RunningMatch).await?;
-    let Some(Stored { is_image, bytes, part }) = read_state(matches, ours.id, ours.configuration.epoch - 1).await?
-    else {
+    let Some(stored) = read_state(matches, id, epoch).await? else {
         return Ok(None);
     };
-    let needs_bytes = 2 * if is_image {
-        Image::instance_bytes(&bytes)
-    } else {
-        bytes.len() as u64
+    let bytes = match &stored {
+        Stored::Packed(packed) => unpacked_bytes(packed).map_err(unreadable)?,
+        Stored::Image { image, .. } => Image::instance_bytes(image),
     };
-    let reservation = matches.capacity().reserve_start(matches.executor.owned(), needs_bytes);
+    let reservation = matches.capacity().reserve_start(matches.executor.owned(), 2 * bytes);
     let mut reservation =
         reservation.ok_or_else(|| Refusal::new(ErrorCode::Unavailable, "no node has room to wake the match"))?;
     let (version, config, context) = (
@@ -385,18 +405,27 @@ async fn load(
         Arc::clone(&matches.context),
     );
     let work = move || {
-        let part = HostPart::decode(&part).map_err(unreadable)?;
+        let (content, encoded) = stored.open()?;
+        let part = HostPart::decode(&encoded).map_err(unreadable)?;
         let players = Vec::from_iter(part.seats().filter_map(|(_, seated)| seated.player));
-        let content = match is_image {
-            true => SleeperContent::Image(Box::new(Image::decode(&bytes).map_err(unreadable)?)),
-            false => SleeperContent::State(bytes),
+        let save = match &content {
+            SleeperContent::Image(_) => None,
+            SleeperContent::State(state) => Some(Save {
+                id,
+                epoch,
+                incarnation: part.start().incarnation.into(),
+                event: part.event_no(),
+                saved_by: version.manifest().version.clone(),
+                state: state.clone(),
+                part: encoded,
+            }),
         };
         // Writes that were lost may have used the next numbers of its outputs, commits and mail.
         let incarnation = part.start().incarnation + u32::from(is_in_doubt);
         let room = WokenRoom::new(&version, content, part.resumed(incarnation, context.unix_ms()), config)?;
-        Ok::<_, Refusal>((room, players, incarnation))
+        Ok::<_, Refusal>((room, players, save, incarnation))
     };
-    let (room, players, incarnation) = match cause {
+    let (room, players, save, incarnation) = match cause {
         Cause::Alarm => beside_matches("waking", work).await??,
         Cause::Request => {
             let _turn = matches.turns.replay.acquire().await;
@@ -404,13 +433,13 @@ async fn load(
         }
     };
     reservation.settle();
+    // The claim deletes the packed state, and any node must be able to restore the match from then on.
+    if let Some(save) = save {
+        store.save_matches(&[save]).await.map_err(|error| unavailable(&error))?;
+    }
     if is_in_doubt {
-        let written =
-            matches
-                .context
-                .store()
-                .reincarnate_sleeper(ours.id, ours.configuration.epoch - 1, incarnation.into());
-        written.await.map_err(|error| unavailable(&error))?;
+        let written = store.reincarnate_sleeper(id, epoch, incarnation.into()).await;
+        written.map_err(|error| unavailable(&error))?;
     }
     matches
         .put_on_thread(ours, module, Origin::Woken(Box::new(room)))
