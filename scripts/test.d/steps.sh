@@ -51,7 +51,7 @@ step_scripts() {
     local tools=clients/typescript/node_modules/.bin
     $tools/tsc -p typescript && $tools/tsc -p node/assets/console || return
     $tools/biome ci --error-on-warnings --config-path typescript/lint.jsonc \
-        typescript examples/languages/typescript tests/guests/{bank,door,keep,movers,parlour,prize,scene,swarm,tally,terrain,wanderers} runtime/src/matches/machine/scripts/{compiled,resting.js} \
+        typescript examples/languages/typescript tests/guests/{bank,door,keep,movers,parlour,prize,scene,sleeper,swarm,tally,terrain,wanderers} runtime/src/matches/machine/scripts/{compiled,resting.js} \
         examples/tutorial site/src site/.vitepress/{config.mts,theme} tests/manual \
         scripts/dist.d scripts/peers/{game,watching} tests/browser/datagrams.mjs tests/games tests/godot tests/launch tests/openapi tests/packages tests/rig tests/world deploy/packages node/assets/console || return
     ! short_without 'scripts: building the engine from its sources' || return 0
@@ -150,7 +150,8 @@ step_world() {
 step_lives() {
     local given=(--seed 1 --binary "$bin/rookery" --logs "$logs/lives")
     ! short_without 'lives: all but one life for each fault and stage' || given+=(--short)
-    counted node --test tests/world/lives/*.test.mjs && counted scripts/chaos lives "${given[@]}"
+    counted node --test tests/world/lives/*.test.mjs && counted scripts/chaos lives "${given[@]}" || return
+    short_without 'lives: matches that sleep' || counted scripts/chaos lives --sleep "${given[@]}"
 }
 
 # Bots play the template `zone` while nodes and the database fail. Then each item must exist once.
@@ -158,9 +159,10 @@ step_realm() {
     local given=(--binary "$bin/rookery" --logs "$logs/realm")
     counted node --test tests/world/realm/*.test.mjs || return
     if short_without 'realm: most bots and faults, and the world that is not consistent'; then
-        counted scripts/chaos realm --seed 1 --short "${given[@]}"
+        counted scripts/chaos realm --seed 1 --short "${given[@]}" && counted scripts/chaos realm --seed 2 --short --sleep "${given[@]}"
     else
-        counted scripts/chaos realm --seeds 1..2 "${given[@]}" && counted scripts/chaos realm --seeds 3..5 --without-consistent "${given[@]}"
+        counted scripts/chaos realm --seeds 1..2 "${given[@]}" && counted scripts/chaos realm --seeds 1..2 --sleep "${given[@]}" &&
+            counted scripts/chaos realm --seeds 3..5 --without-consistent "${given[@]}"
     fi
 }
 

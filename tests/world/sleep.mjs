@@ -73,11 +73,13 @@ async function measureTimers(setup, subject) {
 async function measureRest(setup, full, empty) {
   /** @type {[number[], number[]]} */
   const starts = [[], []];
-  for (let round = 0; round < STARTS; round++) for (const [at, subject] of [full, empty].entries()) starts[at].push(await subject.restart());
+  for (let round = 0; round < STARTS; round++)
+    for (const [at, subject] of [full, empty].entries()) starts[at].push(await subject.restart());
   note(setup, "time to start (ms)", median(starts[0]), 1.2, median(starts[1]));
   await sleep(15_000);
   const [used, usual] = await Promise.all([full, empty].map((subject) => subject.rest(1000 * options.seconds)));
-  for (const what of Object.keys(used)) note(setup, `idle: ${what}`, used[what], what.includes("PostgreSQL") ? undefined : 1.2, usual[what]);
+  for (const what of Object.keys(used))
+    note(setup, `idle: ${what}`, used[what], what.includes("PostgreSQL") ? undefined : 1.2, usual[what]);
 }
 
 for (const setup of options.only) {

@@ -55,7 +55,9 @@ export class Timeouts {
   setNumbered(id: number, ms: unknown): void {
     const [afterMs, { game }] = [delayOf(ms), this.owner];
     if (afterMs > DELAY_MS_MAX && afterMs < Infinity && game.save) {
-      throw new RangeError(`ctx.setTimer takes up to 49 days in a match with a \`save\` of its own, not ${ms} ms. Set it again when it fires`);
+      throw new RangeError(
+        `ctx.setTimer takes up to 49 days in a match with a \`save\` of its own, not ${ms} ms. Set it again when it fires`,
+      );
     }
     const dueMs = this.#arm(id, afterMs);
     if (dueMs === undefined || game.save || !game.timer) this.methods.delete(id);

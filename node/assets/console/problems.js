@@ -25,7 +25,11 @@ export function problemsOf(cluster) {
     warn(`The setting ${key} differs between nodes: ${nodes.map((group) => group.join(", ")).join(" | ")}. Give all the same value.`);
   }
   const unwakeable = cluster.resting?.unwakeable;
-  if (unwakeable) found.push({ tone: "bad", text: `Asleep and cannot be woken: ${matches(unwakeable)}. They are marked in the list of sleeping matches.` });
+  if (unwakeable)
+    found.push({
+      tone: "bad",
+      text: `Asleep and cannot be woken: ${matches(unwakeable)}. They are marked in the list of sleeping matches.`,
+    });
   const { local } = cluster;
   if (local?.isolated) warn(`${local.name} does not trust its view of the others, and takes over no matches. Compare with another node.`);
   if (local?.health) warn(`${local.name} may be overloaded or cut off: its local health is ${local.health}, where 8 is the worst.`);

@@ -70,7 +70,7 @@ export class Rollout {
 
   /** Sleepers get the order once the others have shown the version to work. The second round is for those that woke before it. */
   async #stages() {
-    /** @type {Api.MatchView[]} */
+    /** @type {Api.Match[]} */
     const behind = [];
     for (let round = 0; round < 2 && !this.#mustStop; round++) {
       await this.#round(behind);
@@ -79,7 +79,7 @@ export class Rollout {
     }
   }
 
-  /** @param {Api.MatchView[]} behind The matches of earlier rounds, to which this one adds. */
+  /** @param {Api.Match[]} behind The matches of earlier rounds, to which this one adds. */
   async #round(behind) {
     const known = new Set(behind.map((view) => view.match));
     const found = (await this.#live()).filter(({ match, digest }) => digest !== this.target.digest && !known.has(match));

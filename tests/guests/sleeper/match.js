@@ -10,7 +10,14 @@ export const jobs = {
 };
 
 export default class {
-  static manifest = { name: "sleeper", version: `${EDITION}.0.0`, durability: "stored", sleepAfterMs: 200, graceMs: YEAR_MS, maxSpectators: 1 };
+  static manifest = {
+    name: "sleeper",
+    version: `${EDITION}.0.0`,
+    durability: "stored",
+    sleepAfterMs: 200,
+    graceMs: YEAR_MS,
+    maxSpectators: 1,
+  };
   diary = [];
   sleptMs = 0;
   beats = 0;

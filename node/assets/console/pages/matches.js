@@ -74,7 +74,13 @@ export function liveMatches(module, sleeping = "none") {
         ["Module", (match) => moduleLink(match.module)],
         matches.some(({ label = {} }) => Object.keys(label).length > 0) && ["Label", labelOf, "wide"],
         ["Version", version],
-        ["Status", (match) => [status(match), (match.failures || match.sleep?.trouble) && [" ", badge("failed", match.sleep ? "cannot wake" : "failed calls")]]],
+        [
+          "Status",
+          (match) => [
+            status(match),
+            (match.failures || match.sleep?.trouble) && [" ", badge("failed", match.sleep ? "cannot wake" : "failed calls")],
+          ],
+        ],
         ["Players", (match) => number(match.players), "number"],
         ["Age", age, "number"],
         ["Node", owner],
