@@ -73,7 +73,9 @@ mod tests {
 
     #[test]
     fn the_dictionary_is_that_of_the_stored_sleepers() {
-        let digest = ring::digest::digest(&ring::digest::SHA256, DICTIONARY);
-        assert_eq!(digest.as_ref()[..4], [57, 90, 51, 139]);
+        let sum = DICTIONARY
+            .iter()
+            .fold(0u32, |sum, byte| sum.wrapping_mul(31).wrapping_add((*byte).into()));
+        assert_eq!(sum, 438_092_994);
     }
 }
