@@ -9,6 +9,9 @@
 /// too many failures within a while would end the match.
 const FAILED_FOR_MS: u64 = 10_000;
 
+/// The least time between two saves that are hurried.
+const HURRIED_EVERY_MS: u64 = 100;
+
 /// The schedule of one match.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SaveSchedule {
@@ -19,6 +22,9 @@ pub struct SaveSchedule {
     began_ms: Option<u64>,
     /// The last event of the save in progress.
     under_way: Option<u64>,
+    is_hurried: bool,
+    /// No hurried save is due before this time.
+    hurried_from_ms: u64,
 }
 
 impl SaveSchedule {
@@ -29,6 +35,8 @@ impl SaveSchedule {
             saved_event,
             began_ms: None,
             under_way: None,
+            is_hurried: false,
+            hurried_from_ms: 0,
         }
     }
 
@@ -40,8 +48,13 @@ impl SaveSchedule {
     /// When the match must be saved. None if there is nothing to save, and while a save is in progress: its end is the
     /// wake-up.
     pub fn due_ms(&self, event_no: u64) -> Option<u64> {
-        (self.under_way.is_none() && event_no > self.saved_event)
-            .then(|| self.began_ms.map_or(0, |began_ms| began_ms + self.every_ms))
+        let usual_ms = self.began_ms.map_or(0, |began_ms| began_ms + self.every_ms);
+        let due_ms = if self.is_hurried {
+            usual_ms.min(self.hurried_from_ms)
+        } else {
+            usual_ms
+        };
+        (self.under_way.is_none() && event_no > self.saved_event).then_some(due_ms)
     }
 
     /// The last event that is in the store.
@@ -63,14 +76,21 @@ impl SaveSchedule {
     pub fn began(&mut self, now_ms: u64, event_no: u64) {
         self.began_ms = Some(now_ms);
         self.under_way = Some(event_no);
+        (self.is_hurried, self.hurried_from_ms) = (false, now_ms + HURRIED_EVERY_MS);
     }
 
     /// The next save is due no sooner than after this pause.
     pub fn postpone(&mut self, now_ms: u64, pause_ms: u64) {
         self.began_ms = Some(now_ms + pause_ms.saturating_sub(self.every_ms));
+        self.hurried_from_ms = now_ms + pause_ms;
     }
 
-    /// The next save is due no sooner than at this time.
+    /// The next save does not wait for its usual time.
+    pub fn hurry(&mut self) {
+        self.is_hurried = true;
+    }
+
+    /// The next save is due no sooner than at this time, unless it is hurried.
     pub fn postpone_until(&mut self, at_ms: u64) {
         self.began_ms = self.began_ms.max(Some(at_ms.saturating_sub(self.every_ms)));
     }
@@ -95,6 +115,21 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn a_hurried_save_waits_only_for_the_last_one_and_for_a_failure() {
+        let mut schedule = SaveSchedule::new(1_000, 0);
+        schedule.postpone_until(700);
+        schedule.hurry();
+        assert_eq!(schedule.due_ms(1), Some(0));
+        schedule.began(50, 1);
+        schedule.ended(true);
+        assert_eq!(schedule.due_ms(2), Some(1_050));
+        schedule.hurry();
+        assert_eq!(schedule.due_ms(2), Some(150));
+        schedule.failed(150);
+        assert_eq!(schedule.due_ms(2), Some(150 + FAILED_FOR_MS));
+    }
 
     #[test]
     fn a_save_is_due_only_after_an_event_and_not_while_one_is_under_way() {

@@ -169,6 +169,7 @@ fn the_parts_of_a_room_do_not_know_it() {
         "post.rs",
         "resume.rs",
         "schedule.rs",
+        "sleep.rs",
         "zone.rs",
     ];
     let room = path("node/executor/src/room");

@@ -15,6 +15,7 @@
 //! | `zone` | what only a zone has: places, and the writes that its outputs wait for |
 //! | `schedule` | what is due when: timers, ticks, deadlines, saves |
 //! | `resume` | continuing elsewhere, later or under another version |
+//! | `drowsiness` | when to look whether a match may sleep |
 //! | `sleep` | what keeps a match awake, and what it stores when it falls asleep |
 
 #![deny(clippy::disallowed_methods)]
@@ -26,6 +27,7 @@ mod blame;
 mod config;
 mod copy;
 mod copying;
+mod drowsiness;
 mod effect;
 mod gateways;
 mod grace;
@@ -75,6 +77,8 @@ pub use self::config::{BackupRule, Kin, Resumption, RoomConfig, WorldRules, Zone
 pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
 use self::copying::Copying;
 pub(crate) use self::copying::KNOWS_ALL_RECORDS;
+pub use self::drowsiness::Awake;
+use self::drowsiness::Drowsiness;
 pub use self::effect::{HandedRoom, JournalWrite, LedgerWrite, MatchEnd, RoomEffect, SavedImage, SavedState};
 use self::grace::Grace;
 use self::inputs::Inputs;
@@ -89,8 +93,7 @@ use self::reservations::Reservations;
 use self::retries::Retries;
 pub use self::saving::SaveHealth;
 use self::saving::Saving;
-use self::sleep::Drowsiness;
-pub use self::sleep::{Awake, Bedtime, Sleeper, SleeperContent};
+pub use self::sleep::{Bedtime, Sleeper, SleeperContent};
 use self::streams::Streams;
 use self::tick_pace::TickPace;
 use self::transfers::Transfers;

@@ -16,9 +16,10 @@ mod shortfall;
 mod sleep;
 mod stop;
 mod wake;
+mod waking;
 
 pub use self::alarms::{count_sleepers, ring_alarms};
 pub use self::resume::resume_parked;
 pub use self::sleep::put_to_sleep;
 pub use self::stop::Stop;
-pub(crate) use self::wake::Waking;
+pub(crate) use self::waking::Waking;

@@ -176,6 +176,11 @@ impl Manifest {
         self.comes_back() || self.grace_ms <= SHORT_GRACE_MS_MAX
     }
 
+    /// Whether a search may lead a player back to a match that sleeps.
+    pub fn may_await_asleep(&self) -> bool {
+        self.sleep_after_ms().is_some() && self.leads_back()
+    }
+
     /// Whether a seat outlives its player's session: the match sleeps, and has a grace period of over five minutes.
     pub fn has_lasting_seats(&self) -> bool {
         self.grace_ms > SHORT_GRACE_MS_MAX && self.sleep_after_ms().is_some()

@@ -207,8 +207,17 @@ async fn in_an_outage_play_and_lossy_mail_go_on_and_a_door_waits_and_says_so() {
     let ((_, ana, town), (_, ben, _)) = (hero(&cluster).await, hero(&cluster).await);
     let cave = go(&ben, &town, "cave").await;
     move_to(&cluster, &town, 0).await;
-    insist(&ana, &town, json!(["wave", "cave"])).await;
-    told(&ben, "heard").await;
+    // Lossy mail is lost while a zone moves, and the leader may move one to even them out.
+    let wave = async || {
+        let waving = async {
+            loop {
+                ana.send_unnumbered(&town, json!(["wave", "cave"])).await;
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+        };
+        tokio::select! { _ = waving => {}, _ = told(&ben, "heard") => {} }
+    };
+    wave().await;
     for zone in [&town, &cave] {
         eventually("it has a backup", async || {
             !cluster.ops(0).match_view(zone).await["backup"].is_null()
@@ -218,8 +227,7 @@ async fn in_an_outage_play_and_lossy_mail_go_on_and_a_door_waits_and_says_so() {
 
     let outage = cluster.take_store().await;
     assert_eq!(act(&ana, &town, "spend").await, 99);
-    ana.send_unnumbered(&town, json!(["wave", "cave"])).await;
-    told(&ben, "heard").await;
+    wave().await;
     ana.send_unnumbered(&town, json!(["go", "cave"])).await;
     assert_eq!(ana.push_of("match.waiting").await["why"], "transfer");
     outage.end().await;
@@ -391,6 +399,7 @@ async fn a_banned_hero_is_saved_and_an_erased_one_holds_up_no_restore_and_no_end
     cluster.restart(0).await;
     let ana = device(&cluster, 0, &ana_id).await;
     assert_eq!(enter(&ana).await, town);
+    eventually("her purchase goes on", async || act(&ana, &town, "look").await == 90).await;
     assert_eq!(act(&ana, &town, "spend").await, 89);
     command(&cluster, 0, "match end w/town").await;
     ana.push_of("match.ended").await;

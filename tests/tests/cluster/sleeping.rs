@@ -157,6 +157,24 @@ async fn timers_wake_a_match_through_a_crash_and_repeating_ones_pause() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_move_in_a_game_of_days_does_not_wait_for_the_usual_save() {
+    let cluster = TestCluster::builder(1).set("matches.store_every", "10m").start().await;
+    publish(&cluster, SLEEPER).await;
+    let (_, ana) = player(&cluster).await;
+    let id = sleeper(&cluster, &ana, &[]).await;
+    visit(&ana, &id).await;
+    let mut database = SqlConnection::open(cluster.store_url()).await;
+    for _ in 0..3 {
+        act(&ana, &id, json!(["note", "a move"])).await;
+        let event = cluster.ops(0).match_view(&id).await["event"].as_i64().unwrap();
+        eventually("it is saved", async || {
+            database.number("select event from saves").await >= event
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn timers_and_seats_last_for_longer_than_49_days() {
     let cluster = started(1).await;
     let (_, ana) = player(&cluster).await;

@@ -33,8 +33,13 @@ impl Sleep {
         let answer: Value = self.ops.client()?.post(&path, SleepRequest { skip_ms })?;
         say(if self.ops.json {
             pretty(&answer)
+        } else if skip_ms > 0 {
+            format!(
+                "{} sleeps, and the time has passed for it; what is due by then wakes it now",
+                self.target
+            )
         } else {
-            format!("{} has fallen asleep", self.target)
+            format!("{} sleeps", self.target)
         });
         Ok(ExitCode::SUCCESS)
     }

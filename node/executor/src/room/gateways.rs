@@ -39,6 +39,15 @@ impl Room {
             return self.up_after_the_end(now_ms, from, &up, out);
         }
         self.drowsiness.requested(now_ms);
+        // In a game of days, a player who has moved goes away, and would not see that a crash has taken the move back.
+        let manifest = self.game.module().manifest();
+        let is_move = matches!(
+            up.body,
+            UpBody::Input { .. } | UpBody::FrameInput { .. } | UpBody::Join(_) | UpBody::Leave { .. }
+        );
+        if is_move && self.zone.is_none() && manifest.tick_hz == 0 && self.head.keeps_seats {
+            self.saving.hurry();
+        }
         let number = up.stream;
         match up.body {
             UpBody::Join(request) => self.join(now_ms, from, number, *request, out),

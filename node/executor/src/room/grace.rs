@@ -40,7 +40,7 @@ pub(super) struct Grace {
 impl Grace {
     pub(super) fn new(game: &Match, config: &RoomConfig) -> Self {
         Self {
-            grace_ms: game.module().manifest().seat_kept_ms(),
+            grace_ms: grace_ms(game),
             held_until_ms: 0,
             reclaim_by_ms: None,
             empty_since_ms: (game.part().nap()).map_or(Some(game.part().now_ms()), |nap| nap.empty_since_ms),
@@ -58,7 +58,7 @@ impl Grace {
 
     /// Follows the manifest of another version.
     pub(super) fn follow(&mut self, game: &Match, config: &RoomConfig) {
-        self.grace_ms = game.module().manifest().seat_kept_ms();
+        self.grace_ms = grace_ms(game);
         self.empty_after_ms = empty_after_ms(game, config);
     }
 
@@ -147,6 +147,14 @@ impl Grace {
 
     pub(super) fn due_ms(&self, part: &HostPart) -> Option<u64> {
         self.ends_ms(part).into_iter().chain(self.reclaim_by_ms).min()
+    }
+}
+
+/// The start record counts in 32 bits.
+fn grace_ms(game: &Match) -> u64 {
+    match game.part().start().grace_ms {
+        u32::MAX => game.module().manifest().seat_kept_ms(),
+        grace_ms => grace_ms.into(),
     }
 }
 

@@ -237,6 +237,12 @@ impl Saving {
         }
     }
 
+    pub(super) fn hurry(&mut self) {
+        if let Some(schedule) = &mut self.schedule {
+            schedule.hurry();
+        }
+    }
+
     /// The current save has ended.
     pub(super) fn ended(&mut self, written: bool) {
         if let Some(schedule) = &mut self.schedule {

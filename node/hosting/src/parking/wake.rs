@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use parking_lot::Mutex;
 use rookery_base::metrics::SleepOutcome;
 use rookery_boxed::boxed;
 use rookery_cluster::facts::Release;
@@ -24,11 +23,12 @@ use rookery_protocol::{Digest, MatchId, PlayerId};
 use rookery_runtime::matches::part::HostPart;
 use rookery_runtime::wasm::{Image, Manifest};
 use rookery_store::{MatchKind, MatchRow, Save, SleeperRow, StoreError};
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 
 use super::packed::{unpack, unpacked_bytes};
 use super::queue::{Taker, taker_of};
 use super::resume::{claim, may_resume, takeover_of, takers_among};
+use super::waking::Woken;
 use crate::matches::Matches;
 use crate::modules::{Purpose, beside_matches, unavailable};
 use crate::upgrading::{Care, upgrade_with};
@@ -56,31 +56,6 @@ pub(super) enum Cause {
     Request,
     /// Nobody, so running matches go first.
     Alarm,
-}
-
-/// Ok if the match no longer sleeps under the epoch that was read.
-type Woken = Result<(), Refusal>;
-
-/// The matches that this node is waking, or upgrading after that.
-#[derive(Default)]
-pub(crate) struct Waking {
-    by_id: Mutex<BTreeMap<MatchId, watch::Receiver<Option<Woken>>>>,
-    changed: Notify,
-}
-
-impl Waking {
-    pub(super) fn contains(&self, id: MatchId) -> bool {
-        self.by_id.lock().contains_key(&id)
-    }
-
-    /// The number of sleepers has changed.
-    pub(super) fn note_change(&self) {
-        self.changed.notify_one();
-    }
-
-    pub(super) async fn changed(&self) {
-        self.changed.notified().await;
-    }
 }
 
 /// The turn to wake one match.

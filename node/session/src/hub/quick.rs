@@ -165,7 +165,7 @@ impl Hub {
             name: published.manifest.name.clone(),
             digest: published.row.digest,
             players_max: published.manifest.max_players as usize,
-            may_await_asleep: super::seats::may_await_asleep(&published.manifest),
+            may_await_asleep: published.manifest.may_await_asleep(),
             label: request.label,
         });
         // A player has many such games at once, so a search means another one.

@@ -104,7 +104,7 @@ impl Hub {
     async fn woken_for(&self, player: PlayerId, module: Option<&str>) -> Vec<MatchRow> {
         let Some(module) = module else { return Vec::new() };
         let manifest = match self.matches().modules().resolve(module).await {
-            Ok(published) if may_await_asleep(&published.manifest) => published.manifest,
+            Ok(published) if published.manifest.may_await_asleep() => published.manifest,
             Ok(_) | Err(_) => return Vec::new(),
         };
         let rows = self
@@ -188,11 +188,6 @@ impl Session {
             .map(|(id, _)| *id)
             .collect()
     }
-}
-
-/// Whether a search may lead a player back to a match of this module that sleeps.
-pub(super) fn may_await_asleep(manifest: &rookery_runtime::wasm::Manifest) -> bool {
-    manifest.sleep_after_ms().is_some() && manifest.leads_back()
 }
 
 fn add(survey: &mut SeatSurvey, answer: PeerAnswer) {

@@ -325,7 +325,7 @@ fn the_hash_does_not_depend_on_where_players_are() {
 fn an_idle_part_is_small() {
     // Every idle match has one. A match may take 60 KiB in all, most of which is the guest's.
     assert!(
-        std::mem::size_of::<HostPart>() <= 1_024,
+        std::mem::size_of::<HostPart>() <= 1_056,
         "{}",
         std::mem::size_of::<HostPart>()
     );

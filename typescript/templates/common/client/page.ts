@@ -55,9 +55,9 @@ export async function showLink<T extends MatchTypes>(game: Rookery, match: Match
 }
 
 /** Each tab is a guest of its own, and stays that guest when it is reloaded. The client reconnects by itself. */
-export async function signIn(): Promise<Rookery> {
+export async function signIn(keep: "tab" | "browser" = "tab"): Promise<Rookery> {
   addEventListener("error", (event) => showStatus(event.message));
-  const game = new Rookery(server, { keep: "tab" });
+  const game = new Rookery(server, { keep });
   game.on("link", (state) => showBanner({ link: state }));
   await game.guest(new URLSearchParams(location.search).get("name") ?? BIRDS[Math.floor(Math.random() * BIRDS.length)]);
   return game;

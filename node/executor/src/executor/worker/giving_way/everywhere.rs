@@ -222,6 +222,14 @@ impl Triplets {
             let (inputs, is_expired) = (Vec::new(), false);
             ControlCommand::Parking(ParkingCommand::Release { inputs, is_expired })
         });
+        self.order(|| {
+            let (upgrade_within, rules) = (Duration::ZERO, None);
+            ControlCommand::Parking(ParkingCommand::Wake { upgrade_within, rules })
+        });
+        self.order(|| ControlCommand::Parking(ParkingCommand::Proceed));
+        let bedtime = crate::room::Bedtime::default();
+        let asleep = self.control(|reply| ControlCommand::Parking(ParkingCommand::Sleep { bedtime, reply }));
+        assert!(asleep.await.iter().all(Result::is_err));
         let (player, reason) = (PlayerId::from_u128(1), data);
         let kicked = self.request(|reply| RoomCommand::Kick {
             player,

@@ -1,0 +1,154 @@
+//! When a room looks whether its match may fall asleep, and the reasons for which it may not. Pure.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::fmt;
+
+use rookery_runtime::matches::machine::Match;
+
+use super::RoomConfig;
+
+/// How long a match that is new or was woken waits at least for the request that has caused that.
+const WOKEN_FOR_MS: u64 = 1_000;
+
+/// How long a match stays awake after a request from somebody who is not connected, unless `sleepAfterMs` is shorter. More often follow.
+const AFTER_REQUEST_MS: u64 = 5_000;
+
+/// The pauses between two looks at a match that is due to sleep, and has not. They double.
+const PAUSE_MIN_MS: u64 = 50;
+const PAUSE_MAX_MS: u64 = 5_000;
+
+/// The pause for a match of which nothing can be stored. Each try may be a failed call.
+const UNSTORABLE_PAUSE_MS: u64 = 60_000;
+
+/// What keeps a match awake.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Awake {
+    NeverSleeps,
+    NotStored,
+    Connected(usize),
+    Watched,
+    /// It has not been left alone for long enough.
+    Recent {
+        left_ms: u64,
+    },
+    Starting,
+    Ending,
+    Requests,
+    Invited,
+    Writing,
+    Upgraded,
+    Timer {
+        id: u32,
+        in_ms: u64,
+    },
+    /// A grace period ends soon, or the match does because it is empty.
+    Deadline,
+    Unstorable,
+    /// It is being moved or upgraded, gets another backup, or is paused.
+    Changing,
+}
+
+impl fmt::Display for Awake {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NeverSleeps => f.write_str("its manifest has no `sleepAfterMs`"),
+            Self::NotStored => f.write_str("`sleepAfterMs` needs the durability `stored`, or a zone"),
+            Self::Connected(1) => f.write_str("a player is connected"),
+            Self::Connected(count) => write!(f, "{count} players are connected"),
+            Self::Watched => f.write_str("it has watchers"),
+            Self::Recent { left_ms } => write!(f, "it is left alone, and falls asleep in {left_ms} ms"),
+            Self::Starting => f.write_str("it is starting"),
+            Self::Ending => f.write_str("it is ending"),
+            Self::Requests => f.write_str("a request, mail or a transfer is not answered"),
+            Self::Invited => f.write_str("it waits for players from the matchmaker"),
+            Self::Writing => f.write_str("a write waits for the database or the backup"),
+            Self::Upgraded => f.write_str("a call has failed since its upgrade, which may be rolled back"),
+            Self::Timer { id, in_ms } => write!(f, "timer {id} is due in {in_ms} ms"),
+            Self::Deadline => f.write_str("a grace period or its time without players is about to end"),
+            Self::Unstorable => f.write_str("`save` does not keep all of it, and no image can be taken"),
+            Self::Changing => f.write_str("it is paused, or being moved or upgraded"),
+        }
+    }
+}
+
+/// When a room looks next whether its match may sleep.
+#[derive(Debug, Default)]
+pub(super) struct Drowsiness {
+    /// None if the match never sleeps.
+    pub(super) after_ms: Option<u64>,
+    /// Until when it stays awake in any case; none while somebody is there.
+    pub(super) until_ms: Option<u64>,
+    look_at_ms: u64,
+    pause_ms: u64,
+    /// What has kept it awake at the last try, if only a try shows that.
+    pub(super) refused: Option<Awake>,
+}
+
+impl Drowsiness {
+    pub(super) fn new(game: &Match, config: &RoomConfig) -> Self {
+        let mut drowsiness = Self::default();
+        drowsiness.follow(game, config);
+        drowsiness.look_at_ms = game.part().now_ms() + WOKEN_FOR_MS;
+        drowsiness
+    }
+
+    /// Follows the manifest of another version.
+    pub(super) fn follow(&mut self, game: &Match, config: &RoomConfig) {
+        let asked_ms = game.module().manifest().sleep_after_ms();
+        self.after_ms = asked_ms.filter(|_| config.save_every_ms.is_some()).map(u64::from);
+    }
+
+    /// Nobody has been connected for long enough already.
+    pub(super) fn woken(&mut self, now_ms: u64) {
+        self.until_ms = Some(now_ms + WOKEN_FOR_MS);
+    }
+
+    /// Notes whether anybody is there.
+    pub(super) fn note(&mut self, now_ms: u64, is_attended: bool) {
+        let Some(after_ms) = self.after_ms else { return };
+        if is_attended {
+            (self.until_ms, self.pause_ms, self.refused) = (None, 0, None);
+        } else {
+            self.until_ms.get_or_insert(now_ms + after_ms);
+        }
+    }
+
+    /// Somebody has asked something of the match.
+    pub(super) fn requested(&mut self, now_ms: u64) {
+        if let (Some(after_ms), Some(until_ms)) = (self.after_ms, &mut self.until_ms) {
+            *until_ms = (*until_ms).max(now_ms + after_ms.min(AFTER_REQUEST_MS));
+        }
+    }
+
+    pub(super) fn due_ms(&self) -> Option<u64> {
+        self.after_ms
+            .and(self.until_ms)
+            .map(|until_ms| until_ms.max(self.look_at_ms))
+    }
+
+    /// Returns whether a look is due, and plans the next.
+    pub(super) fn take_look(&mut self, now_ms: u64) -> bool {
+        let is_due = self.due_ms().is_some_and(|due_ms| now_ms >= due_ms);
+        if is_due {
+            self.pause_ms = (self.pause_ms * 2).clamp(PAUSE_MIN_MS, PAUSE_MAX_MS);
+            self.look_at_ms = now_ms + self.pause_ms;
+        }
+        is_due
+    }
+
+    /// Whether the last look was the first since somebody was there.
+    pub(super) fn was_first_look(&self) -> bool {
+        self.pause_ms == PAUSE_MIN_MS
+    }
+
+    pub(super) fn refuse(&mut self, now_ms: u64, why: Awake) -> Awake {
+        self.refused = Some(why);
+        match why {
+            Awake::Timer { in_ms, .. } => self.look_at_ms = self.look_at_ms.max(now_ms + in_ms + 1),
+            Awake::Unstorable => self.look_at_ms = now_ms + UNSTORABLE_PAUSE_MS,
+            _ => {}
+        }
+        why
+    }
+}
