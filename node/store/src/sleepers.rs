@@ -18,7 +18,7 @@ use super::personal::marks::in_list;
 use super::sql::{Arg, Row, Sql, Transaction, args};
 use super::{Store, StoreError, pairs, transact};
 
-/// After so many failures to wake a match, its timers no longer try. The pause after the first is a minute, and it doubles.
+/// After so many failures to wake a match, its timers no longer try. Each pause is a minute longer than the last.
 pub const WAKE_TRIES_MAX: u64 = 5;
 
 /// A match that is to sleep.
@@ -166,7 +166,7 @@ const COUNT: Sql = Sql::both(
 const NOTE_FAILURE: Sql = Sql::both(
     "update sleepers set failures = failures + $3, trouble = $2, wake_at = case
          when wake_at > (select now_ms from clock) + 60000 then wake_at
-         when wake_at is not null and failures + $3 < $4 then (select now_ms from clock) + 60000 * (1 << cast(failures as integer))
+         when wake_at is not null and failures + $3 < $4 then (select now_ms from clock) + 60000 * (failures + 1)
      end where match_id = $1",
 );
 

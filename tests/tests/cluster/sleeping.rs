@@ -164,13 +164,11 @@ async fn a_move_in_a_game_of_days_does_not_wait_for_the_usual_save() {
     let id = sleeper(&cluster, &ana, &[]).await;
     visit(&ana, &id).await;
     let mut database = SqlConnection::open(cluster.store_url()).await;
-    for _ in 0..3 {
-        act(&ana, &id, json!(["note", "a move"])).await;
-        let event = cluster.ops(0).match_view(&id).await["event"].as_i64().unwrap();
-        eventually("it is saved", async || {
-            database.number("select event from saves").await >= event
-        })
-        .await;
+    for number in 0..3 {
+        let length = "select length(state) from saves";
+        let before = database.number(length).await;
+        act(&ana, &id, json!(["note", number.to_string().repeat(99)])).await;
+        eventually("it is saved", async || database.number(length).await > before + 99).await;
     }
 }
 
