@@ -6,7 +6,7 @@
 //     --lives 2000       the lives of each seed, except with --short
 //     --at-once 108      the lives of a wave, at most
 //     --client DIR       another clients/typescript, such as the released one
-//     --sleep            the matches are stored, and fall asleep as soon as nobody is connected
+//     --sleep            the matches are stored, fall asleep as soon as nobody is connected, and are put to sleep under their players
 //     --short            the form of the tests: a dev build, short leases, and one life for each fault and stage
 
 import { writeFileSync } from "node:fs";

@@ -2,6 +2,7 @@
 
 import { Random } from "../../launch/random.mjs";
 import { within } from "../../rig/waiting.mjs";
+import { lull } from "../rig/lull.mjs";
 import { Postgres, storeUrl } from "../rig/postgres.mjs";
 import { say } from "../rig/site.mjs";
 import { Studio } from "../rig/studio.mjs";
@@ -25,12 +26,16 @@ export async function playSeed(seed, site, { client, games, options }) {
 
   const rig = { studio, client, balancer: site.host(), random: new Random(seed) };
   const run = { lives: [], upgraded: 0 };
+  let isOver = false;
+  const lulling = options.sleep && lull(studio, rig.random.fork("sleep"), () => isOver);
   for (const planned of planWaves(rig.random.fork("plan"), options.lives, options["at-once"])) {
     say(`seed ${seed}: lives ${planned.plans[0].number} to ${planned.plans.at(-1).number} (${planned.fault})`);
     wave = new Wave(planned, rig);
     run.lives.push(...(await wave.play()));
     run.upgraded += wave.upgraded;
   }
+  isOver = true;
+  if (lulling) say(`seed ${seed}: ${await lulling} ordered sleeps`);
   return { ...run, ...(await readBooks(studio, database)), crashes: studio.nodes.flatMap(({ crashes }) => crashes) };
 }
 

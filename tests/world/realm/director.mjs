@@ -2,6 +2,7 @@
 // upgrades and ends zones, and makes `leave` trap.
 
 import { sleep, until, within } from "../../rig/waiting.mjs";
+import { lull } from "../rig/lull.mjs";
 import { VERSIONS } from "./game.mjs";
 
 /** @import { Random } from "../../launch/random.mjs" */
@@ -14,7 +15,6 @@ const AWAY_MS = /** @type {const} */ ([1000, 7000]);
 const DOWN_MS = /** @type {const} */ ([0, 2500]);
 const OPERATOR_MS = /** @type {const} */ ([1000, 4000]);
 const TRAPS_MS = 1500;
-const SLEEP_EVERY_MS = /** @type {const} */ ([50, 400]);
 const ASK_MS = 5000;
 /** The next fault waits so long for the zones to run. */
 const RECOVERY_MS = 15_000;
@@ -48,18 +48,9 @@ export class Director {
     const faults = this.#breakThings(random.fork("faults"), count).finally(() => {
       isOver = true;
     });
-    const lulling = this.undone.has("sleep") && this.#lull(random.fork("sleep"), () => isOver);
+    const lulling = this.undone.has("sleep") && lull(this.cluster, random.fork("sleep"), () => isOver);
     await Promise.all([faults, lulling, this.#operate(random.fork("operator"), () => isOver)]);
-  }
-
-  /** @type {(random: Random, isOver: () => boolean) => Promise<void>} So doors, letters and faults meet zones that fall asleep and wake. */
-  async #lull(random, isOver) {
-    const ask = (/** @type {Zone} */ { match }) => this.cluster.any(random).ask("POST", `matches/${match}/sleep`, {}, ASK_MS);
-    while (!isOver()) {
-      await sleep(random.between(...SLEEP_EVERY_MS));
-      const asked = await Promise.allSettled(this.watch.zones.map(async (zone) => ask(zone)));
-      this.sleeps += asked.filter(({ status }) => status === "fulfilled").length;
-    }
+    this.sleeps = (await lulling) || 0;
   }
 
   /** @type {(random: Random, count: number) => Promise<void>} */
