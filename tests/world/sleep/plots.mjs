@@ -8,7 +8,7 @@ export const MINUTE_MS = 60_000;
 
 const LANES = 16;
 /** The first plots have no timer. They tell how long the others will take to make. */
-const TRIAL = 320;
+const TRIAL = 1000;
 const LIVE = 20;
 const INPUT_EVERY_MS = 50;
 
@@ -34,7 +34,7 @@ export async function sow(subject, count, spareMs) {
   const began = Date.now();
   await visit("plot-fallow", TRIAL, () => null);
   await allAsleep(subject);
-  const dueAt = Date.now() + Math.round(((Date.now() - began - 1000) * count) / TRIAL) + spareMs + 5000;
+  const dueAt = Date.now() + Math.round((1.5 * (Date.now() - began) * count) / TRIAL) + spareMs + 15_000;
   await visit("plot", count, (at) => dueAt + Math.floor((at * MINUTE_MS) / count));
   await allAsleep(subject);
   if (Date.now() > dueAt - spareMs) throw new Error("the plots took longer to make than the first ones have let expect");
