@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use rookery_boxed::boxed;
-use rookery_protocol::MatchId;
 use rookery_store::{DueSleeper, PULSE_EVERY, Sign};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::queue::taker_of;
 use super::resume::may_resume;
@@ -26,6 +25,10 @@ const LISTED_AT_ONCE: u32 = 1_024;
 
 /// Matches that wake together also run their timers together, which delays the other matches of their threads.
 const BATCH_LEN: usize = 4;
+
+/// The time over which the matches of one listing wake, and the longest pause between two of them.
+const SPREAD_OVER: Duration = Duration::from_millis(EARLY_MS / 2);
+const GAP_MAX: Duration = Duration::from_millis(12);
 
 /// Batches that are under way at once, and more for each millisecond to the database.
 const BATCHES: usize = 2;
@@ -46,15 +49,14 @@ pub async fn ring_alarms(matches: Arc<Matches>) {
         while may_resume(&matches) {
             // The store reports its own outages.
             let due = store.due_sleepers(EARLY_MS, LISTED_AT_ONCE).await.unwrap_or_default();
-            let is_full = due.len() == LISTED_AT_ONCE as usize;
-            if wake(&matches, own_share(&matches, due)).await == 0 || !is_full {
+            if wake(&matches, own_share(&matches, due)).await == 0 {
                 break;
             }
         }
     }
 }
 
-fn own_share(matches: &Matches, mut due: Vec<DueSleeper>) -> Vec<MatchId> {
+fn own_share(matches: &Matches, mut due: Vec<DueSleeper>) -> Vec<DueSleeper> {
     let (wakers, local) = (wakers(matches), &matches.context.local().name);
     due.retain(|DueSleeper { id, region, late_ms }| {
         let left_after_ms = LEFT_AFTER_MS
@@ -65,16 +67,25 @@ fn own_share(matches: &Matches, mut due: Vec<DueSleeper>) -> Vec<MatchId> {
             };
         *late_ms >= left_after_ms && wakers.len() > 1 || taker_of(*id, region, &wakers).is_none_or(|node| node == local)
     });
-    let mut ids = Vec::from_iter(due.into_iter().map(|due| due.id));
     // Nodes that are all behind must not meet at the same matches.
-    ids.sort_by_cached_key(|id| taker_of(*id, &None, &wakers) != Some(local));
-    ids
+    due.sort_by_cached_key(|due| taker_of(due.id, &None, &wakers) != Some(local));
+    due
 }
 
-/// Returns how many of them have woken.
-async fn wake(matches: &Arc<Matches>, ids: Vec<MatchId>) -> usize {
+/// Returns how many of them have woken. Those that are not late wake one by one, since live matches would feel a burst.
+async fn wake(matches: &Arc<Matches>, due: Vec<DueSleeper>) -> usize {
+    let ids = |is_late| Vec::from_iter(due.iter().filter(|due| (due.late_ms > 0) == is_late).map(|due| due.id));
+    let (late, early, began) = (ids(true), ids(false), Instant::now());
+    let gap = GAP_MAX.min(SPREAD_OVER / early.len().max(1) as u32);
+    let late = late.chunks(BATCH_LEN).map(|ids| (began, ids));
+    let early = (0..)
+        .zip(early.chunks(1))
+        .map(|(number, id)| (began + gap * number, id));
+    let batches = Vec::from_iter(late.chain(early).map(|(at, ids)| async move {
+        sleep_until(at).await;
+        matches.wake_these(ids, Cause::Alarm).await
+    }));
     let at_once = BATCHES_MAX.min(BATCHES + matches.context.store().distance().as_millis() as usize);
-    let batches = Vec::from_iter(ids.chunks(BATCH_LEN).map(|ids| matches.wake_these(ids, Cause::Alarm)));
     let outcomes: Vec<_> = futures_util::stream::iter(batches)
         .buffer_unordered(at_once)
         .concat()
