@@ -11,6 +11,9 @@ use super::RoomConfig;
 /// How long a match that is new or was woken waits at least for the request that has caused that.
 const WOKEN_FOR_MS: u64 = 1_000;
 
+/// How long not even an order puts a match to sleep that somebody is joining, perhaps through a gate. Quick play would lose sight of it.
+const JOINED_WITHIN_MS: u64 = 2_500;
+
 /// How long a match stays awake after a request from somebody who is not connected, unless `sleepAfterMs` is shorter. More often follow.
 const AFTER_REQUEST_MS: u64 = 5_000;
 
@@ -80,6 +83,8 @@ pub(super) struct Drowsiness {
     /// Until when it stays awake in any case; none while somebody is there.
     pub(super) until_ms: Option<u64>,
     look_at_ms: u64,
+    /// Until when a player is expected, while nobody is there.
+    pub(super) expects_until_ms: u64,
     pause_ms: u64,
     /// What has kept it awake at the last try, if only a try shows that.
     pub(super) refused: Option<Awake>,
@@ -90,6 +95,9 @@ impl Drowsiness {
         let mut drowsiness = Self::default();
         drowsiness.follow(game, config);
         drowsiness.look_at_ms = game.part().now_ms() + WOKEN_FOR_MS;
+        if game.part().event_no() == 0 {
+            drowsiness.expects_until_ms = drowsiness.look_at_ms;
+        }
         drowsiness
     }
 
@@ -109,6 +117,7 @@ impl Drowsiness {
         let Some(after_ms) = self.after_ms else { return };
         if is_attended {
             (self.until_ms, self.pause_ms, self.refused) = (None, 0, None);
+            self.expects_until_ms = 0;
         } else {
             self.until_ms.get_or_insert(now_ms + after_ms);
         }
@@ -119,6 +128,10 @@ impl Drowsiness {
         if let (Some(after_ms), Some(until_ms)) = (self.after_ms, &mut self.until_ms) {
             *until_ms = (*until_ms).max(now_ms + after_ms.min(AFTER_REQUEST_MS));
         }
+    }
+
+    pub(super) fn expect_player(&mut self, now_ms: u64) {
+        self.expects_until_ms = now_ms + JOINED_WITHIN_MS;
     }
 
     pub(super) fn due_ms(&self) -> Option<u64> {

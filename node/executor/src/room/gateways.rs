@@ -50,7 +50,12 @@ impl Room {
         }
         let number = up.stream;
         match up.body {
-            UpBody::Join(request) => self.join(now_ms, from, number, *request, out),
+            UpBody::Join(request) => {
+                if !request.is_following {
+                    self.drowsiness.expect_player(now_ms);
+                }
+                self.join(now_ms, from, number, *request, out);
+            }
             UpBody::Leave { req, seat, attachment } => {
                 if self.inputs.leave_later(seat, attachment, req) {
                     return;

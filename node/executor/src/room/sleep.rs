@@ -126,6 +126,9 @@ impl Room {
         if let Some(why) = why.or_else(|| self.what_is_under_way()) {
             return Err(why);
         }
+        if now_ms < self.drowsiness.expects_until_ms {
+            return Err(self.drowsiness.refuse(now_ms, Awake::Requests));
+        }
         let within_ms = self.drowsiness.after_ms.unwrap_or(0).clamp(SOON_MIN_MS, SOON_MAX_MS);
         let soon_ms = if bedtime.is_ordered { 0 } else { now_ms + within_ms };
         let deadline_ms = self.grace.ends_ms(self.game.part());

@@ -163,7 +163,13 @@ fn a_room_says_what_keeps_it_awake() {
     assert_eq!(unsaved.why_awake(0), Some(Awake::NotStored));
 
     let mut room = room_of(&module);
+    assert_eq!(
+        refusal(&mut room, ordered),
+        Some(Awake::Requests),
+        "its creator is about to join"
+    );
     let seat = join(&mut room, "a", 1);
+    room.hold(0, &mut Vec::new());
     assert_eq!(refusal(&mut room, Bedtime::default()), Some(Awake::Connected(1)));
     let sleeper = room.fall_asleep(0, ordered, &mut Vec::new()).unwrap();
     assert_eq!(
