@@ -8,12 +8,15 @@
 
 #![deny(clippy::disallowed_methods)]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 
 /// Zones that are placed at once. Each needs a row, a compiled module and the call of its `start`.
 pub const PLACED_AT_ONCE: usize = 16;
+
+/// Zones that are placed by one state. Those that wait follow as others succeed.
+const PLACED_IN_A_ROUND: usize = 256;
 
 /// Zones that are moved at once. Each is paused for a moment.
 pub const MOVED_AT_ONCE: usize = 2;
@@ -126,6 +129,8 @@ impl Failure {
 pub struct Placement {
     /// Zones that are being placed, and on which node.
     placing: BTreeMap<String, NodeName>,
+    /// Zones that were missing in the last state and wait for their turn, each with its node.
+    waiting: VecDeque<(String, NodeLife)>,
     /// Zones that are being moved: from which node, and to which.
     moving: BTreeMap<String, (NodeName, NodeName)>,
     /// When zones were placed that have not run for [`STABLE_AFTER_MS`] yet.
@@ -147,8 +152,12 @@ impl Placement {
                     return;
                 }
                 match outcome {
-                    Ok(()) => drop(self.placed_ms.insert(zone, now_ms)),
+                    Ok(()) => {
+                        self.placed_ms.insert(zone, now_ms);
+                        self.place_waiting(out);
+                    }
                     Err(why) => {
+                        self.waiting.clear();
                         let failure = Failure::after(self.failures.get(&zone), now_ms, why);
                         self.failures.insert(zone, failure);
                     }
@@ -199,7 +208,8 @@ impl Placement {
         }
         self.record_ends(now_ms, situation);
         let mut counts = self.counts(situation);
-        self.place_missing(now_ms, situation, &mut counts, out);
+        self.find_missing(now_ms, situation, &mut counts);
+        self.place_waiting(out);
         self.move_away(now_ms, situation, &mut counts, out);
         self.rebalance(now_ms, situation, &mut counts, out);
     }
@@ -249,13 +259,8 @@ impl Placement {
         counts
     }
 
-    fn place_missing(
-        &mut self,
-        now_ms: u64,
-        situation: &Situation,
-        counts: &mut BTreeMap<NodeName, u64>,
-        out: &mut Vec<Order>,
-    ) {
+    fn find_missing(&mut self, now_ms: u64, situation: &Situation, counts: &mut BTreeMap<NodeName, u64>) {
+        self.waiting.clear();
         for (zone, wanted) in &situation.zones {
             let waits = self
                 .failures
@@ -265,15 +270,23 @@ impl Placement {
             if is_there || wanted.why_not.is_some() || waits {
                 continue;
             }
-            if self.placing.len() >= PLACED_AT_ONCE {
+            if self.waiting.len() >= PLACED_IN_A_ROUND {
                 return;
             }
             let Some(on) = least_loaded(situation, counts) else {
                 return;
             };
             *counts.entry(on.name.clone()).or_default() += 1;
+            self.waiting.push_back((zone.clone(), on));
+        }
+    }
+
+    fn place_waiting(&mut self, out: &mut Vec<Order>) {
+        while self.placing.len() < PLACED_AT_ONCE
+            && let Some((zone, on)) = self.waiting.pop_front()
+        {
             self.placing.insert(zone.clone(), on.name.clone());
-            out.push(Order::Place { zone: zone.clone(), on });
+            out.push(Order::Place { zone, on });
         }
     }
 

@@ -14,6 +14,7 @@ use rookery_protocol::peer::MoveCause;
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 use rookery_store::{MatchStatus, Sign, ZoneRow};
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use super::placement::{Cause, Host, Input, Order, Placed, Placement, Situation, WantedZone};
 use super::region::{self, Site};
@@ -59,7 +60,23 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
     let mut changes = worlds.context.watch_game_settings();
     let mut settings = worlds.wanted().settings;
     warn_of_strangers(&settings);
+    let mut next_round_at = None;
+    let step = |placement: &mut Placement, input| {
+        let mut orders = Vec::new();
+        placement.step(boot_ms(), input, &mut orders);
+        publish(&worlds, placement);
+        for order in orders {
+            let (worlds, done) = (Arc::clone(&worlds), done.clone());
+            let context = Arc::clone(&worlds.context);
+            context.spawn(async move {
+                let input = perform(&worlds, order).await;
+                // An error means that the node stops.
+                let _ = done.send(input).await;
+            });
+        }
+    };
     loop {
+        let at = *next_round_at.get_or_insert_with(|| Instant::now() + OBSERVE_EVERY);
         tokio::select! {
             Ok(()) = changes.changed() => {
                 (settings, rows) = (worlds.wanted().settings, None);
@@ -67,14 +84,13 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
             }
             Some(input) = outcomes.recv() => {
                 rows = None;
-                placement.step(boot_ms(), input, &mut Vec::new());
-                publish(&worlds, &placement);
-                // Missing zones are placed with the next state.
+                step(&mut placement, input);
                 continue;
             }
             () = worlds.wake.notified() => rows = None,
-            is_unchanged = next_round(&worlds, &settings, rows.as_ref(), &mut owned_mark) => rows = rows.filter(|_| is_unchanged),
+            is_unchanged = next_round(&worlds, &settings, at, rows.as_ref(), &mut owned_mark) => rows = rows.filter(|_| is_unchanged),
         }
+        next_round_at = None;
         if settings
             .worlds
             .values()
@@ -88,8 +104,7 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
         if worlds.leader.term().is_none() || settings.worlds.is_empty() {
             rows = None;
             if std::mem::take(&mut led) {
-                placement.step(boot_ms(), Input::Deposed, &mut Vec::new());
-                publish(&worlds, &placement);
+                step(&mut placement, Input::Deposed);
                 worlds.context.metrics().zones(&BTreeMap::new());
             }
             continue;
@@ -107,18 +122,7 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
             &placement,
             rows.as_ref().map_or(0, |rows| rows.sleeping),
         );
-        let mut orders = Vec::new();
-        placement.step(boot_ms(), Input::Observed(situation), &mut orders);
-        publish(&worlds, &placement);
-        for order in orders {
-            let (worlds, done) = (Arc::clone(&worlds), done.clone());
-            let context = Arc::clone(&worlds.context);
-            context.spawn(async move {
-                let input = perform(&worlds, order).await;
-                // An error means that the node stops.
-                let _ = done.send(input).await;
-            });
-        }
+        step(&mut placement, Input::Observed(situation));
     }
 }
 
@@ -127,6 +131,7 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
 async fn next_round(
     worlds: &Worlds,
     settings: &GameSettings,
+    at: Instant,
     rows: Option<&Rows>,
     owned_mark: &mut Option<u64>,
 ) -> bool {
@@ -134,7 +139,7 @@ async fn next_round(
         return std::future::pending().await;
     }
     let Some(rows) = rows else {
-        tokio::time::sleep(OBSERVE_EVERY).await;
+        tokio::time::sleep_until(at).await;
         return false;
     };
     if rows.sleeping > 0 {

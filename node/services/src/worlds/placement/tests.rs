@@ -92,7 +92,8 @@ fn run(placement: &mut Placement, table: &mut Table, situation: &Situation, now_
         };
         placement.step(*now_ms, Input::Observed(look), &mut out);
         moves_max = moves_max.max(placement.moving().count());
-        for order in out {
+        while let Some(order) = out.pop() {
+            assert!(out.len() < PLACED_AT_ONCE + MOVED_AT_ONCE);
             let input = match order {
                 Order::Place { zone, on } => {
                     let outcome = table.place(&zone, &on);
@@ -109,7 +110,7 @@ fn run(placement: &mut Placement, table: &mut Table, situation: &Situation, now_
                     Input::Moved { zone, outcome }
                 }
             };
-            placement.step(*now_ms, input, &mut Vec::new());
+            placement.step(*now_ms, input, &mut out);
         }
         *now_ms += 1_000;
     }
@@ -127,6 +128,26 @@ fn missing_zones_go_to_the_nodes_with_the_fewest() {
     run(&mut placement, &mut table, &situation, &mut now_ms, 3);
     assert_eq!(table.counts(3), [10, 10, 10]);
     assert_eq!((table.placed, table.moved), (30, 0));
+}
+
+#[test]
+fn a_large_world_is_placed_in_few_rounds_and_a_failure_ends_a_round() {
+    let (mut placement, mut table, mut now_ms) = (Placement::default(), Table::default(), 0);
+    let situation = Situation {
+        zones: wishes(1_024),
+        nodes: hosts(4),
+        ..Situation::default()
+    };
+    run(&mut placement, &mut table, &situation, &mut now_ms, 4);
+    assert_eq!(table.counts(4), [256; 4]);
+
+    let (mut placement, mut out) = (Placement::default(), Vec::new());
+    placement.step(0, Input::Observed(situation), &mut out);
+    for (zone, outcome) in [("00", Ok(())), ("01", Err("no room".into())), ("02", Ok(()))] {
+        let zone = format!("world/zone-{zone}");
+        placement.step(0, Input::Placed { zone, outcome }, &mut out);
+    }
+    assert_eq!(out.len(), PLACED_AT_ONCE + 1);
 }
 
 #[test]
