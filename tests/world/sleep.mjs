@@ -20,7 +20,7 @@ import { allAsleep, echo, harvest, MINUTE_MS, sow } from "./sleep/plots.mjs";
 import { buildModules, Subject } from "./sleep/subject.mjs";
 
 const COPIES = 100;
-const STARTS = 9;
+const STARTS = 15;
 /** The live matches play alone for so long before the first zone is woken. */
 const QUIET_MS = 30_000;
 

@@ -20,6 +20,9 @@ const WORLD = '[worlds.land]\nentry = "town"\nzones.town = "plot"\nzones."plot-*
 /** A few players do the work of thousands. */
 const SETTINGS = { "limits.control": "10000/s burst 10000", "limits.time_per_player": "10s" };
 
+/** The other node has just started, and its work after that would count towards this one's start. */
+const SETTLED_MS = 1500;
+
 const closely = waiter({ withinMs: 120_000, everyMs: 2, skipsErrors: true });
 
 /** @type {(binary: string, logs: string) => Promise<Game>} Builds the template `turn-based` as it is, and plot.ts. */
@@ -97,6 +100,7 @@ export class Subject {
   /** Returns the time from the start of the process until it is ready. */
   async restart() {
     await this.node.drain();
+    await sleep(SETTLED_MS);
     const began = performance.now();
     this.node.spawn();
     await closely("the node is ready", async () => (await fetch(`${this.node.opsUrl}/readyz`)).ok);
