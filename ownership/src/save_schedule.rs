@@ -82,7 +82,7 @@ impl SaveSchedule {
     /// The next save is due no sooner than after this pause.
     pub fn postpone(&mut self, now_ms: u64, pause_ms: u64) {
         self.began_ms = Some(now_ms + pause_ms.saturating_sub(self.every_ms));
-        self.hurried_from_ms = now_ms + pause_ms;
+        self.hurried_from_ms = self.hurried_from_ms.max(now_ms + pause_ms);
     }
 
     /// The next save does not wait for its usual time.
@@ -123,6 +123,7 @@ mod tests {
         schedule.hurry();
         assert_eq!(schedule.due_ms(1), Some(0));
         schedule.began(50, 1);
+        schedule.postpone(50, 0);
         schedule.ended(true);
         assert_eq!(schedule.due_ms(2), Some(1_050));
         schedule.hurry();
