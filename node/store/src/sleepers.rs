@@ -67,7 +67,8 @@ pub struct SleeperRow {
 pub struct DueSleeper {
     pub id: MatchId,
     pub region: Option<String>,
-    pub late_ms: u64,
+    /// Negative while its time is still to come.
+    pub late_ms: i64,
 }
 
 /// A live match in which a player has had a seat.
@@ -284,7 +285,7 @@ impl Store {
             Ok(DueSleeper {
                 id: row.parse("match_id")?,
                 region: row.get("region")?,
-                late_ms: row.get::<i64>("late")?.max(0) as u64,
+                late_ms: row.get("late")?,
             })
         };
         let rows = self.read("read_sleepers", &DUE, args![within_ms, limit]).await?;

@@ -19,12 +19,18 @@ use crate::matches::Matches;
 const EARLY_MS: u64 = 1_000;
 
 /// A node also wakes the sleepers of others in its region that are this late, and after three times as long those of other regions.
-const LEFT_AFTER_MS: u64 = 10_000;
+const LEFT_AFTER_MS: i64 = 10_000;
 
 const LISTED_AT_ONCE: u32 = 1_024;
 
 /// Matches that wake together also run their timers together, which delays the other matches of their threads.
 const BATCH_LEN: usize = 4;
+
+/// So many wake one by one, if none of them is late.
+const SINGLY_MAX: usize = 256;
+
+/// How long before its time a match begins to wake, at the latest.
+const WAKING_MS: i64 = 50;
 
 /// The time over which the matches of one listing wake, and the longest pause between two of them.
 const SPREAD_OVER: Duration = Duration::from_millis(EARLY_MS / 2);
@@ -49,7 +55,11 @@ pub async fn ring_alarms(matches: Arc<Matches>) {
         while may_resume(&matches) {
             // The store reports its own outages.
             let due = store.due_sleepers(EARLY_MS, LISTED_AT_ONCE).await.unwrap_or_default();
-            if wake(&matches, own_share(&matches, due)).await == 0 {
+            let is_full = due.len() == LISTED_AT_ONCE as usize;
+            let own = own_share(&matches, due);
+            let woken = wake(&matches, &own).await;
+            // Those that have failed wait for the next pulse.
+            if woken == 0 || woken < own.len() && !is_full {
                 break;
             }
         }
@@ -72,18 +82,16 @@ fn own_share(matches: &Matches, mut due: Vec<DueSleeper>) -> Vec<DueSleeper> {
     due
 }
 
-/// Returns how many of them have woken. Those that are not late wake one by one, since live matches would feel a burst.
-async fn wake(matches: &Arc<Matches>, due: Vec<DueSleeper>) -> usize {
-    let ids = |is_late| Vec::from_iter(due.iter().filter(|due| (due.late_ms > 0) == is_late).map(|due| due.id));
-    let (late, early, began) = (ids(true), ids(false), Instant::now());
-    let gap = GAP_MAX.min(SPREAD_OVER / early.len().max(1) as u32);
-    let late = late.chunks(BATCH_LEN).map(|ids| (began, ids));
-    let early = (0..)
-        .zip(early.chunks(1))
-        .map(|(number, id)| (began + gap * number, id));
-    let batches = Vec::from_iter(late.chain(early).map(|(at, ids)| async move {
-        sleep_until(at).await;
-        matches.wake_these(ids, Cause::Alarm).await
+/// Returns how many of them have woken. They are spread over the time that they have left, since live matches would feel a burst.
+async fn wake(matches: &Arc<Matches>, due: &[DueSleeper]) -> usize {
+    let is_behind = due.len() > SINGLY_MAX || due.iter().any(|due| due.late_ms > 0);
+    let (batches, began) = (due.chunks(if is_behind { BATCH_LEN } else { 1 }), Instant::now());
+    let gap = GAP_MAX.min(SPREAD_OVER / batches.len().max(1) as u32);
+    let batches = Vec::from_iter((0..).zip(batches).map(|(number, batch)| async move {
+        let left = Duration::from_millis((-batch[0].late_ms - WAKING_MS).max(0) as u64);
+        sleep_until(began + left.min(gap * number)).await;
+        let ids = Vec::from_iter(batch.iter().map(|due| due.id));
+        matches.wake_these(&ids, Cause::Alarm).await
     }));
     let at_once = BATCHES_MAX.min(BATCHES + matches.context.store().distance().as_millis() as usize);
     let outcomes: Vec<_> = futures_util::stream::iter(batches)
