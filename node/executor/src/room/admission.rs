@@ -65,19 +65,8 @@ pub(super) enum Seating {
 }
 
 impl Admissions {
-    /// Decides about a join. If that gets no seat, its stream has the answer, or the join waits for `start`.
+    /// Decides about a join. If that gets neither a seat nor a refusal, its stream has a question for it, or it waits for `start`.
     pub(super) fn admit(
-        &mut self,
-        game: &Match,
-        config: &RoomConfig,
-        request: &JoinRequest,
-        stream: &mut Stream,
-    ) -> Option<Seating> {
-        let seating = self.try_admit(game, config, request, stream);
-        seating.unwrap_or_else(|refusal| answer(stream, refusing(request, refusal)))
-    }
-
-    fn try_admit(
         &mut self,
         game: &Match,
         config: &RoomConfig,

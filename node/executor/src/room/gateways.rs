@@ -50,12 +50,7 @@ impl Room {
         }
         let number = up.stream;
         match up.body {
-            UpBody::Join(request) => {
-                if !request.is_following {
-                    self.drowsiness.expect_player(now_ms);
-                }
-                self.join(now_ms, from, number, *request, out);
-            }
+            UpBody::Join(request) => self.join(now_ms, from, number, *request, out),
             UpBody::Leave { req, seat, attachment } => {
                 if self.inputs.leave_later(seat, attachment, req) {
                     return;
@@ -165,11 +160,12 @@ impl Room {
             return;
         }
         match self.admissions.admit(&self.game, &self.config, &request, stream) {
-            Some(Seating::Held(seat)) => self.rejoin(now_ms, index, seat, request, out),
-            Some(Seating::New { seat, role, ctx }) if self.claim_for_join(index, &request) => {
+            Ok(Some(Seating::Held(seat))) => self.rejoin(now_ms, index, seat, request, out),
+            Ok(Some(Seating::New { seat, role, ctx })) if self.claim_for_join(index, &request) => {
                 self.seat(now_ms, index, (seat, role, ctx), &request, out);
             }
-            Some(Seating::New { .. }) | None => {}
+            Ok(Some(Seating::New { .. }) | None) => self.drowsiness.expect_player(now_ms),
+            Err(refusal) => self.streams[index].item(refusing(&request, refusal)),
         }
     }
 

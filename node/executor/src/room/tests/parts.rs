@@ -40,7 +40,11 @@ fn answers(game: &Match, stream: &mut Stream) -> Vec<Item> {
 #[test]
 fn admission_gives_a_newcomer_the_next_seat_and_asks_a_second_connection_first() {
     let ((game, mut streams), mut admissions) = (seated(), Admissions::default());
-    let mut admit = |who| admissions.admit(&game, &config(1), &join_request("a", who), &mut streams[0]);
+    let mut admit = |who| {
+        admissions
+            .admit(&game, &config(1), &join_request("a", who), &mut streams[0])
+            .unwrap()
+    };
     assert!(matches!(admit(2), Some(Seating::New { seat: 2, .. })));
     assert_eq!(admit(1), Some(Seating::Held(1)));
 

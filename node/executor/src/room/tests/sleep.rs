@@ -146,6 +146,23 @@ fn each_timer_and_grace_period_ends_once_and_at_its_moment_however_the_room_slee
 }
 
 #[test]
+fn an_order_waits_for_a_join_at_the_password_and_not_for_one_that_was_refused() {
+    let module = compiled(&guest());
+    let ordered = Bedtime {
+        is_ordered: true,
+        ..Bedtime::default()
+    };
+    for (password, awake) in [(Some("hash".into()), Some(Awake::Requests)), (None, None)] {
+        let mut start = StartRecord::new(MatchId::from_u128(7), &module, 1, 0);
+        start.is_locked = true;
+        let mut room = room_with(&module, start);
+        room.config.password = password;
+        say(&mut room, 2_000, "a", UpBody::Join(Box::new(join_request("a", 1))));
+        assert_eq!(room.fall_asleep(2_000, ordered, &mut Vec::new()).err(), awake);
+    }
+}
+
+#[test]
 fn a_room_says_what_keeps_it_awake() {
     let ordered = Bedtime {
         is_ordered: true,
