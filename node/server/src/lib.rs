@@ -425,7 +425,6 @@ impl Node {
         context.spawn(takeover::adopt(Arc::clone(matches)));
         context.spawn(parking::resume_parked(Arc::clone(matches)));
         context.spawn(parking::ring_alarms(Arc::clone(matches)));
-        context.spawn(parking::count_sleepers(Arc::clone(matches)));
         context.spawn(rookery_admin::history::keep(Arc::clone(context), Arc::clone(matches)));
         context.spawn(rookery_hosting::modules::task::run(matches.modules().clone()));
         context.spawn(matches.modules().clone().confirm_heads());
@@ -469,6 +468,8 @@ impl Node {
         member.set_preparing(None);
         facts::state(context, matches);
         services.content.loaded().await;
+        // A count reads all sleepers, and would take a core and a connection from the start.
+        context.spawn(parking::count_sleepers(Arc::clone(matches)));
         context.spawn(rookery_admin::drain::task::run(
             Arc::clone(context),
             Arc::clone(member),
