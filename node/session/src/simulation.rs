@@ -716,3 +716,10 @@ fn a_link_looks_for_its_match_when_a_later_life_of_the_owner_does_not_have_it() 
     gateway.link.not_here(&later, 1, 0, &gateway.uplink);
     assert_eq!(gateway.link.route(), &Route::Locating { epoch: 1 });
 }
+
+#[test]
+fn a_link_looks_for_its_match_when_the_owner_has_dropped_it_under_a_later_epoch() {
+    let gateway = &mut Simulation::new(1, 0).gateways[0];
+    gateway.link.not_here(&life("owner"), 1, 2, &gateway.uplink);
+    assert_eq!(gateway.link.route(), &Route::Locating { epoch: 2 });
+}

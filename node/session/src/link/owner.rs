@@ -30,12 +30,11 @@ impl<L: Listener> MatchLink<L> {
         }
         // Messages go to a name, so the answer may come from a later life than the route names.
         let is_asked = self.is_owned_by(&from.name, from.generation);
-        match &self.route {
-            Route::Known { epoch: known, .. } if is_asked && epoch <= *known => {
-                self.route = Route::Locating { epoch: *known };
-                uplink.locate(self.match_id);
-            }
-            Route::Known { .. } | Route::Locating { .. } => {}
+        if is_asked {
+            // A new backup raises the epoch, which a link hears only with a frame.
+            let epoch = epoch.max(self.route.epoch());
+            self.route = Route::Locating { epoch };
+            uplink.locate(self.match_id);
         }
     }
 
