@@ -6,7 +6,7 @@ use std::fmt;
 
 use rookery_runtime::matches::machine::Match;
 
-use super::RoomConfig;
+use super::{RoomConfig, is_starting};
 
 /// How long a match that is new or was woken waits at least for the request that has caused that.
 const WOKEN_FOR_MS: u64 = 1_000;
@@ -85,6 +85,8 @@ pub(super) struct Drowsiness {
     look_at_ms: u64,
     /// Until when a player is expected, while nobody is there.
     pub(super) expects_until_ms: u64,
+    /// Its `start` had not ended after the last step.
+    is_new: bool,
     pause_ms: u64,
     /// What has kept it awake at the last try, if only a try shows that.
     pub(super) refused: Option<Awake>,
@@ -95,9 +97,8 @@ impl Drowsiness {
         let mut drowsiness = Self::default();
         drowsiness.follow(game, config);
         drowsiness.look_at_ms = game.part().now_ms() + WOKEN_FOR_MS;
-        if game.part().event_no() == 0 {
-            drowsiness.expects_until_ms = drowsiness.look_at_ms;
-        }
+        drowsiness.is_new = is_new(game);
+        drowsiness.note_start(game.part().now_ms(), game);
         drowsiness
     }
 
@@ -110,6 +111,14 @@ impl Drowsiness {
     /// Nobody has been connected for long enough already.
     pub(super) fn woken(&mut self, now_ms: u64) {
         self.until_ms = Some(now_ms + WOKEN_FOR_MS);
+    }
+
+    /// The creator of a match may hear of it only when its `start` has ended.
+    pub(super) fn note_start(&mut self, now_ms: u64, game: &Match) {
+        if self.is_new {
+            self.expects_until_ms = self.expects_until_ms.max(now_ms + WOKEN_FOR_MS);
+            self.is_new = is_new(game);
+        }
     }
 
     /// Notes whether anybody is there.
@@ -164,4 +173,8 @@ impl Drowsiness {
         }
         why
     }
+}
+
+fn is_new(game: &Match) -> bool {
+    game.part().event_no() == 0 || is_starting(game)
 }

@@ -61,6 +61,7 @@ impl Room {
     /// Notes after a step whether anybody is there.
     pub(super) fn note_company(&mut self, now_ms: u64) {
         let is_attended = self.game.part().connected_count() > 0 || self.audience.has_watchers();
+        self.drowsiness.note_start(now_ms, &self.game);
         self.drowsiness.note(now_ms, is_attended);
     }
 

@@ -163,6 +163,24 @@ fn an_order_waits_for_a_join_at_the_password_and_not_for_one_that_was_refused() 
 }
 
 #[test]
+fn a_new_match_waits_for_its_creator_from_the_end_of_its_start() {
+    let guest = tape("1.0.0").extra("start-timer", "9").on("timer", "");
+    let module = compiled(&guest.on("start", "(call $set_timer (i32.const 9) (i32.const 3000)) (call $ok)"));
+    let mut room = room_of(&module);
+    room.drowsiness.after_ms = Some(SLEEP_AFTER_MS);
+    room.hold(0, &mut Vec::new());
+    let mut refusal_at = |now_ms| {
+        room.wake(now_ms, || true, &mut Vec::new());
+        room.hold(now_ms, &mut Vec::new());
+        room.fall_asleep(now_ms, Bedtime::default(), &mut Vec::new()).err()
+    };
+    assert_eq!(refusal_at(2_999), Some(Awake::Starting));
+    assert_eq!(refusal_at(3_000), Some(Awake::Requests));
+    assert_eq!(refusal_at(3_999), Some(Awake::Requests));
+    assert_eq!(refusal_at(4_000), None);
+}
+
+#[test]
 fn a_room_says_what_keeps_it_awake() {
     let ordered = Bedtime {
         is_ordered: true,
