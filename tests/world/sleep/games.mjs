@@ -45,6 +45,9 @@ export async function playGames(subject, count) {
   return played;
 }
 
+/** @type {(id: string) => string} SQL for the id of copy `n`, from 1000 up. Its last four characters never begin as the original's do. */
+const copied = (id) => `substr(${id}, 1, 22) || (n + case substr(${id}, 23, 1) when '1' then 1000 else 0 end)`;
+
 /**
  * Copies each game so many times, with other ids and players, and returns the bytes that a copy takes. No copy is ever woken.
  * @type {(subject: Subject, times: number) => Promise<number>}
@@ -59,7 +62,7 @@ export async function copyGames(subject, times) {
   const numbers = `with recursive copies (n) as (select 1000 union all select n + 1 from copies where n < ${999 + times})`;
   for (const table of TABLES) {
     const [columns, key] = [await subject.columns(table), table === "matches" ? "id" : "match_id"];
-    const values = columns.map((column) => ([key, "player"].includes(column) ? `substr(${column}, 1, 22) || n` : column));
+    const values = columns.map((column) => ([key, "player"].includes(column) ? copied(column) : column));
     const rows = `select ${values} from ${table}, copies where ${key} in (select id from played) order by ${key}, n`;
     await subject.run(`${numbers} insert into ${table} (${columns}) ${rows}`);
   }
