@@ -76,7 +76,7 @@ export class Subject {
   async run(statements) {
     const { server, url } = this.store;
     if (server) await psql(server.url, "-c", statements);
-    else await promisify(execFile)("sqlite3", ["-bail", url.replace("sqlite://", ""), statements]);
+    else await promisify(execFile)("sqlite3", ["-bail", "-cmd", ".timeout 10000", url.replace("sqlite://", ""), statements]);
   }
 
   /** @type {(query: string) => Promise<number>} */
