@@ -31,7 +31,7 @@ const SWEEP_EFFECTS: Sql = Sql {
 const SWEEP_NODES: Sql = Sql::both(
     "delete from nodes
      where renewed_at < (select now_ms from clock) - $1 and generation < (select now_ms from clock) - $1
-         and not exists (select 1 from matches m where m.owner = nodes.name and m.ended_at is null)
+         and (select 1 from matches m where m.owner = nodes.name and m.ended_at is null order by m.status limit 1) is null
          and not exists (select 1 from matches m where m.backup = nodes.name and m.backup is not null and m.ended_at is null)",
 );
 

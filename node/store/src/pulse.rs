@@ -109,7 +109,7 @@ macro_rules! pulse {
                 1024,
                 "running",
                 "select count(*) from matches
-                 where owner = $1 and owner_generation = $2 and status = 'running' and ended_at is null"
+                 where owner = $1 and owner_generation = $2 and owner_generation > 0 and status = 'running' and ended_at is null"
             ),
             " from (select now_ms from clock limit 1) as c left join leases l on true"
         )

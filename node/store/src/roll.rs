@@ -119,12 +119,12 @@ const VOTE: Sql =
     Sql::both("update nodes set votes = $2, given_up_at = case when $3 = 1 then renewed_at end where name = $1");
 
 macro_rules! pairs_of {
-    ($names:literal) => {
+    ($owned:literal, $names:literal) => {
         concat!(
             "select owner, owner_generation, backup, backup_generation, count(*) as matches from (
-                select id, owner, owner_generation, backup, backup_generation from matches where ended_at is null and owner in (",
-            $names,
-            ") union select id, owner, owner_generation, backup, backup_generation from matches
+                select id, owner, owner_generation, backup, backup_generation from ",
+            $owned,
+            " union select id, owner, owner_generation, backup, backup_generation from matches
                 where ended_at is null and backup is not null and backup in (",
             $names,
             ")) as m group by owner, owner_generation, backup, backup_generation"
@@ -132,16 +132,33 @@ macro_rules! pairs_of {
     };
 }
 
+/// Where most matches sleep, PostgreSQL expects `owner =` to find them all, but takes a range for narrow.
 const PAIRS_OF: Sql = Sql {
-    sqlite: pairs_of!("select value from json_each($1)"),
-    postgres: pairs_of!("select jsonb_array_elements_text($1::jsonb)"),
+    sqlite: pairs_of!(
+        "matches where ended_at is null and owner in (select value from json_each($1))",
+        "select value from json_each($1)"
+    ),
+    postgres: pairs_of!(
+        "jsonb_array_elements_text($1::jsonb) as r (v)
+         cross join lateral (select * from matches where ended_at is null and owner between r.v and r.v offset 0) as owned",
+        "select jsonb_array_elements_text($1::jsonb)"
+    ),
 };
 
-const LIVE_OF: Sql = Sql::both(concat!(
-    "select ",
-    columns!(),
-    " from matches m where m.owner = $1 and m.owner_generation = $2 and m.ended_at is null and m.id > $3 order by m.id limit $4"
-));
+/// The range is as in [`PAIRS_OF`], and `|| ''` keeps PostgreSQL from walking through all ids.
+const LIVE_OF: Sql = Sql {
+    sqlite: concat!(
+        "select ",
+        columns!(),
+        " from matches m where m.owner = $1 and m.owner_generation = $2 and m.ended_at is null and m.id > $3 order by m.id limit $4"
+    ),
+    postgres: concat!(
+        "select ",
+        columns!(),
+        " from matches m where m.owner between $1 and $1 and m.owner_generation = $2 and m.ended_at is null and m.id || '' > $3
+          order by m.id || '' limit $4"
+    ),
+};
 
 #[boxed]
 impl Store {

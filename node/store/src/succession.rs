@@ -90,7 +90,7 @@ macro_rules! lapsed {
                  select n.name, n.generation from nodes n where not (",
             holds_lease!(),
             ") and exists (select 1 from matches m where m.owner = n.name and m.owner_generation = n.generation
-                               and m.ended_at is null) ",
+                               and m.owner_generation > 0 and m.ended_at is null) ",
             $lock,
             ") "
         )
@@ -121,10 +121,12 @@ pub(super) fn spared_list(spared: &[NodeLife]) -> Arg {
     Arg::list(spared.iter().map(|life| format!("{} {}", life.name, life.generation)))
 }
 
+/// Here and in other statements about a node's matches, `owner_generation > 0` selects an index without the sleepers. Where most matches
+/// sleep, PostgreSQL expects any owner to have them all, and would read them.
 const LOSE: Sql = Sql::both(
     "update matches set status = 'lost', reason = 'node_died', ended_at = (select now_ms from clock)
      where owner = $1 and owner_generation <= $2 and status = 'running' and backup is null and ended_at is null
-         and owner_generation <> 0 and kind = 'match' and name is null and durability <> 'stored'
+         and owner_generation > 0 and kind = 'match' and name is null and durability <> 'stored'
      returning id",
 );
 
@@ -239,13 +241,14 @@ const RETAKE: Sql = Sql::both(concat!(
 ));
 
 const LEASED_BY: Sql = Sql::both(concat!(
-    "select id, epoch from matches where owner = $1 and owner_generation = $2 and status = 'running' and ",
+    "select id, epoch from matches where owner = $1 and owner_generation = $2 and owner_generation > 0 and status = 'running' and ",
     leased!(),
     " order by id"
 ));
 
 const RUNNING_ON: Sql = Sql::both(
-    "select id, epoch from matches where owner = $1 and owner_generation = $2 and status = 'running' and ended_at is null",
+    "select id, epoch from matches
+     where owner = $1 and owner_generation = $2 and owner_generation > 0 and status = 'running' and ended_at is null",
 );
 
 const LOSE_MISSING: Sql = Sql::both(

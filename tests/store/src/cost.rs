@@ -15,13 +15,14 @@ use std::fmt::Write;
 
 use self::arguments::Case;
 use self::exceptions::Exceptions;
-use self::meter::{Failure, Meter, Reading};
+use self::meter::{Dialect, Failure, Meter, Reading};
 use self::statements::Statement;
 use self::tables::Table;
 use super::*;
 
 suite! {
     no_statement_reads_far_more_than_it_returns_or_changes,
+    no_statement_about_a_node_reads_the_sleepers,
 }
 
 /// A statement may read this many rows, and [`READ_PER_ROW`] more for each that it returns or changes.
@@ -51,6 +52,17 @@ const PLANTED: &str = r#"
     };
     const CANNOT_RUN: &[Step] = &[step("select nothing from players")];
 "#;
+
+const ALL_SLEEP: &str = "
+    update matches set owner = '_asleep_', owner_generation = 0, backup = null, backup_generation = null, status = 'running',
+        kind = 'match', durability = 'stored', name = null, quick_key = null, creator = null, ended_at = null,
+        digest = (select min(digest) from matches)";
+const TRUE_STATISTICS: &str = "
+    alter table matches alter owner reset (n_distinct), alter owner_generation reset (n_distinct);
+    reindex index matches_live_digest; analyze matches";
+
+/// Statements that are meant to read sleepers.
+const OF_ALL_MATCHES: &[&str] = &["sleepers.rs COUNT_BEHIND"];
 
 enum Verdict {
     Cheap,
@@ -100,6 +112,50 @@ async fn no_statement_reads_far_more_than_it_returns_or_changes(place: &Place) {
     assert!(faults.is_empty(), "{}\n\n{} faults", faults.join("\n\n"), faults.len());
     let expected = ["cheap", "costly", "costly", "costly", "costly", "costly", "refused"];
     assert_eq!(planted, expected, "the test does not tell its planted statements apart");
+}
+
+/// Where nearly all matches sleep, PostgreSQL's statistics know one owner. It then expects any owner to have all matches.
+async fn no_statement_about_a_node_reads_the_sleepers(place: &Place) {
+    let exceptions = Exceptions::read();
+    let mut meter = Meter::open(place).await;
+    let tables = tables::fill(&mut meter, &exceptions).await;
+    for Table { name, .. } in &tables {
+        if name != "matches" && !exceptions.is_small(name) {
+            meter.script(&format!("delete from \"{name}\"")).await;
+        }
+    }
+    meter.script(ALL_SLEEP).await;
+    if meter.dialect() == Dialect::Postgres {
+        meter.script(TRUE_STATISTICS).await;
+    }
+    let (mut faults, mut judged) = (Vec::new(), 0);
+    for statement in statements::of_store() {
+        let text = statement.text(meter.dialect());
+        if !text.contains(" matches ")
+            || !text.contains("owner")
+            || OF_ALL_MATCHES.iter().any(|name| statement.is_called(name))
+        {
+            continue;
+        }
+        judged += 1;
+        let mut given = exceptions.arguments(&statement);
+        if statement.is_called("pulse.rs PULSE") {
+            // Asks for all signs.
+            given.insert(3, "-1".into());
+        }
+        for case in arguments::cases(&statement, &tables, &given) {
+            if let Ok(reading) = meter.run(text, &case).await
+                && reading.read > allowed(reading).max(tables::PART as u64 / 2)
+            {
+                faults.push(costly(&mut meter, &statement, &case, reading).await);
+                break;
+            }
+        }
+    }
+    meter.close().await;
+    assert!(judged > 20, "only {judged} statements were found");
+    let advice = "This test takes no exceptions from the list: add `owner_generation > 0`, as `LOSE` does.";
+    assert!(faults.is_empty(), "{}\n\n{advice}", faults.join("\n\n"));
 }
 
 async fn judge(meter: &mut Meter, statement: &Statement, tables: &[Table], exceptions: &Exceptions) -> Verdict {
