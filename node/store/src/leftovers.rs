@@ -28,6 +28,7 @@ const SWEEP_EFFECTS: Sql = Sql {
 
 /// To every statement a missing row says that the node's lives are over, as does the row of a node that has stopped in
 /// order (`renewed_at` is 0). Without a row the next generation is the clock's time, so the last one must lie far behind it.
+/// The `order by` holds PostgreSQL to the index by owner; with `not exists` it reads all sleepers.
 const SWEEP_NODES: Sql = Sql::both(
     "delete from nodes
      where renewed_at < (select now_ms from clock) - $1 and generation < (select now_ms from clock) - $1

@@ -131,30 +131,33 @@ async fn no_statement_about_a_node_reads_the_sleepers(place: &Place) {
     let (mut faults, mut judged) = (Vec::new(), 0);
     for statement in statements::of_store() {
         let text = statement.text(meter.dialect());
-        if !text.contains(" matches ")
+        if !text.split_whitespace().any(|word| word == "matches")
             || !text.contains("owner")
             || OF_ALL_MATCHES.iter().any(|name| statement.is_called(name))
         {
             continue;
         }
-        judged += 1;
         let mut given = exceptions.arguments(&statement);
         if statement.is_called("pulse.rs PULSE") {
             // Asks for all signs.
             given.insert(3, "-1".into());
         }
+        let mut has_run = false;
         for case in arguments::cases(&statement, &tables, &given) {
-            if let Ok(reading) = meter.run(text, &case).await
-                && reading.read > allowed(reading).max(tables::PART as u64 / 2)
-            {
+            let Ok(reading) = meter.run(text, &case).await else {
+                continue;
+            };
+            has_run = true;
+            if reading.read > allowed(reading).max(tables::PART as u64 / 2) {
                 faults.push(costly(&mut meter, &statement, &case, reading).await);
                 break;
             }
         }
+        judged += u32::from(has_run);
     }
     meter.close().await;
-    assert!(judged > 20, "only {judged} statements were found");
-    let advice = "This test takes no exceptions from the list: add `owner_generation > 0`, as `LOSE` does.";
+    assert!(judged > 20, "only {judged} statements have run");
+    let advice = "This test takes no exceptions from the list: see docs/internals/sleep.md for what helps.";
     assert!(faults.is_empty(), "{}\n\n{advice}", faults.join("\n\n"));
 }
 
