@@ -171,7 +171,7 @@ namespace Rookery
         // Nobody has got the seat: the call was cancelled just now, or its answer could not be read.
         private void GiveUpSeat(Effect.Answer answer)
         {
-            if (answer.Seat is int seat) Feed(new Input.Leave(seat, 0, answer.Message["rejoined"].AsBool()));
+            if (answer.Seat is int seat) Feed(new Input.Leave(seat, 0, Seat.OutlastsAbort(answer.Message)));
         }
 
         private void Say(Line? line, Json message)

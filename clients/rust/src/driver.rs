@@ -446,7 +446,7 @@ impl Driver {
                 self.done(call, Ok(()))
             }
             Effect::Joined { call, seat, joined } => {
-                // If nobody waits for the match it is dropped here, and a new seat is given up.
+                // If nobody waits for the match it is dropped here, which gives up a seat that does not last.
                 if let Some(commands) = self.commands.upgrade() {
                     let copy = self.seat_copy(seat, &joined);
                     let table = Arc::new(Table::new(seat, joined, commands, copy));

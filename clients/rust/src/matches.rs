@@ -145,12 +145,6 @@ impl Match {
         .await
     }
 
-    /// Marks the handle as the application's, whose drop leaves the match. Until then a seat that the player had before stays theirs.
-    pub(crate) fn hand_out(self) -> Self {
-        self.table.keeps_seat.store(false, Ordering::Release);
-        self
-    }
-
     /// The seat for inputs. Another handle may still have it after this one has left; no seat has the number 0.
     pub(crate) fn seat_id(&self) -> SeatId {
         if self.is_over() { SeatId(0) } else { self.table.seat }
@@ -253,7 +247,7 @@ impl Table {
         Self {
             seat,
             rejoined,
-            keeps_seat: Arc::new(AtomicBool::new(rejoined)),
+            keeps_seat: Arc::default(),
             commands,
             events: Mailbox::new(EVENTS_MAX),
             view: Mutex::new(view),

@@ -274,7 +274,7 @@ impl Rookery {
         Ok(Room { id, code })
     }
 
-    /// Sends any other request of the protocol and returns its answer. A new seat that results from it is left again at
+    /// Sends any other request of the protocol and returns its answer. A seat that results from it is left again at
     /// once: use [`Rookery::join_by`] to join.
     ///
     /// # Errors
@@ -292,7 +292,7 @@ impl Rookery {
         }
         let _guard = JoinGuard(&self.handle.commands);
         match self.ask(message).await? {
-            Answer::Match(joined) => Ok(joined.hand_out()),
+            Answer::Match(joined) => Ok(joined),
             Answer::Message(answer) => Err(Error::new(
                 ErrorCode::BadMessage,
                 format!("the answer is no match but {}", answer.kind),

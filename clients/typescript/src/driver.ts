@@ -187,7 +187,7 @@ export class Driver {
           waiting?.reject(error);
         }
         // Nobody has got the seat: the call was aborted just now, or its answer could not be read.
-        if (effect.seat) this.feed({ type: "leave", seat: effect.seat, call: 0, detach: effect.answer?.rejoined });
+        if (effect.seat) this.feed({ type: "leave", seat: effect.seat, call: 0, detach: effect.answer?.rejoined && effect.answer.lasting });
         return;
       }
       case "refuse":

@@ -67,7 +67,7 @@ function sit<T extends MatchTypes>(
   });
   (async () => join(abort.signal))().then(
     (match) => {
-      if (abort.signal.aborted) return leave(match, match.rejoined);
+      if (abort.signal.aborted) return leave(match, match.rejoined && !!match.wantsSeat);
       [seated, hasEnded] = [match, true];
       const changed = () => show({ match, error: undefined });
       match.on("over", changed);

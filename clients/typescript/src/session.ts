@@ -575,8 +575,8 @@ export class Session implements SeatHost {
         ...(message.password && { password: message.password }),
       });
       this.#seats.set(seat.key, seat);
-      // Nobody waits for the join any more. A seat that the player had before it stays theirs.
-      if (!call) seat.leave(0, joined.rejoined);
+      // Nobody waits for the join any more. A lasting seat that the player had before it stays theirs.
+      if (!call) seat.leave(0, joined.rejoined && joined.lasting);
     }
     // The application gets the match before anything that happens in it.
     if (call) this.#effects.push({ do: "answer", call, answer: joined, seat: seat.key });

@@ -222,12 +222,12 @@ test("a detach that an older node refuses keeps the match, which can still be le
   assert.deepEqual(kinds(talk), ["match.send", "match.leave"]);
 });
 
-test("an aborted join gives up only a seat that it has made", () => {
-  for (const rejoined of [true, false]) {
+test("an aborted join keeps only a lasting seat that the player had before", () => {
+  for (const seat of [{ rejoined: true, lasting: true }, { rejoined: true }, { lasting: true }, {}]) {
     const talk = opened();
     talk.step({ type: "cancel", call: talk.ask({ type: "match.join", match: "m" }) });
-    talk.answer("match.join", { ...JOINED, ...(rejoined && { rejoined }) });
-    assert.deepEqual(kinds(talk), [rejoined ? "match.detach" : "match.leave"]);
+    talk.answer("match.join", { ...JOINED, ...seat });
+    assert.deepEqual(kinds(talk), [seat.rejoined && seat.lasting ? "match.detach" : "match.leave"]);
   }
 });
 

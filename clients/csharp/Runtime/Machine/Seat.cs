@@ -78,6 +78,9 @@ namespace Rookery.Machine
 
         public bool IsDetaching => IsLeaving && detaches;
 
+        /// <summary>Whether the player keeps the seat of this answer if nobody waits for it.</summary>
+        public static bool OutlastsAbort(Json joined) => joined["rejoined"].AsBool() && joined["lasting"].AsBool();
+
         /// <summary>Another join of the application has the seat. A leave that still waits is then done without giving it up.</summary>
         public void Hold()
         {

@@ -184,8 +184,8 @@ namespace Rookery.Machine
             {
                 seat = new Seat(this, ++lastSeat, joined, waiting.Message);
                 seats.Add(seat);
-                // Nobody waits for the join any more. A seat that the player had before it stays theirs.
-                if (call == 0) seat.Leave(0, joined["rejoined"].AsBool());
+                // Nobody waits for the join any more. A lasting seat that the player had before it stays theirs.
+                if (call == 0) seat.Leave(0, Seat.OutlastsAbort(joined));
             }
             // The application gets the match before anything that happens in it.
             if (call != 0) effects.Add(new Effect.Answer(call, joined, seat.Key));

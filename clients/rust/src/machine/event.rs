@@ -69,7 +69,7 @@ pub enum Input {
     },
     /// Sends a message that has no answer. It is dropped when there is no connection.
     Tell(Message),
-    /// Cancels a call. A new seat that results from it is left again. From one that the player had before, the session detaches.
+    /// Cancels a call. A seat that results from it is left again. From a lasting one that the player had before, the session detaches.
     Cancel(CallId),
     /// Sends an input, which is applied once and in order.
     Send {

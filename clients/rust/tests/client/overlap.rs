@@ -75,11 +75,12 @@ async fn dropping_the_handle_of_a_lasting_seat_detaches() {
 }
 
 #[tokio::test]
-async fn a_seat_stays_when_a_handle_has_detached_or_a_rejoin_is_not_handed_out() {
+async fn a_seat_stays_when_a_handle_has_detached_or_a_lasting_one_is_not_handed_out() {
     let server = Server::start(|connection, asked| match asked["type"].as_str().unwrap() {
         "match.join" => {
             let mut joined = joins(asked);
             joined["rejoined"] = true.into();
+            joined["lasting"] = (asked["ctx"] == "lasting").into();
             vec![joined]
         }
         "match.detach" => vec![json!({"type": "match.detached", "id": asked["id"], "match": "m"})],
@@ -98,7 +99,8 @@ async fn a_seat_stays_when_a_handle_has_detached_or_a_rejoin_is_not_handed_out()
             .filter(|(_, said)| said["type"] == "match.detach")
             .count()
     };
-    game.request("match.join", json!({"match": "m"})).await.unwrap();
+    let rejoin = async |ctx| game.request("match.join", json!({"match": "m", "ctx": ctx})).await;
+    rejoin("lasting").await.unwrap();
     server
         .eventually("the rejoin detaches", |heard| detaches(heard) == 1)
         .await;
@@ -112,6 +114,10 @@ async fn a_seat_stays_when_a_handle_has_detached_or_a_rejoin_is_not_handed_out()
     let page = game.mine(json!({"module": "x"})).await.unwrap();
     assert_eq!((page.matches[0].module.as_str(), page.cursor), ("x", None));
     assert!(!says(&server.heard.lock().unwrap(), "match.leave"));
+    rejoin("ordinary").await.unwrap();
+    server
+        .eventually("the rejoin leaves", |heard| says(heard, "match.leave"))
+        .await;
 }
 
 #[tokio::test]

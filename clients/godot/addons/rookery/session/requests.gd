@@ -226,8 +226,8 @@ func _joined(request: _Request, answer: Dictionary) -> void:
 			seat.hold()
 		seat.joined(answer)
 	elif request.call_id == 0:
-		# Nobody waits for the join any more. A seat that the player had before it stays theirs.
-		seat.leave(0, answer.get("rejoined") == true)
+		# Nobody waits for the join any more. A lasting seat that the player had before it stays theirs.
+		seat.leave(0, answer.get("rejoined") == true and answer.get("lasting") == true)
 	if request.call_id:
 		_out.effects.append({"do": "answer", "call": request.call_id, "answer": answer, "seat": seat.key})
 

@@ -77,12 +77,7 @@ impl Session {
             return;
         };
         match answer.kind.as_str() {
-            "match.joined" => {
-                self.joined(call, is_wanted, &asked, Joined::read(&answer, "match"));
-                if let Some(seat) = self.seats.values_mut().find(|seat| seat.target == answer.text("match")) {
-                    seat.is_lasting = answer.is_true("lasting");
-                }
-            }
+            "match.joined" => self.joined(call, is_wanted, &asked, &answer),
             // The application spoke for itself, and there is nothing to come back to.
             "match.left" | "match.detached" => {
                 let target = answer.text("match");
@@ -108,22 +103,26 @@ impl Session {
         }
     }
 
-    fn joined(&mut self, call: CallId, is_wanted: bool, asked: &Message, mut joined: Joined) {
+    fn joined(&mut self, call: CallId, is_wanted: bool, asked: &Message, answer: &Message) {
+        let (mut joined, is_lasting) = (Joined::read(answer, "match"), answer.is_true("lasting"));
         let seat = if let Some(seat) = self.seats.values_mut().find(|seat| seat.target == joined.target) {
             // Nodes of earlier versions do not say it.
             joined.rejoined |= joined.seat == seat.number;
             if is_wanted {
                 seat.hold(&mut self.wire);
             }
+            seat.is_lasting = is_lasting;
             seat.joined(joined.clone(), &mut self.wire);
             seat.id
         } else {
             self.last_seat += 1;
             let id = SeatId(self.last_seat);
             let seat = self.seats.entry(id).or_insert(Seat::new(id, &joined, asked));
+            seat.is_lasting = is_lasting;
             if !is_wanted {
-                // A seat that the player had before the join stays theirs.
-                let exit = if joined.rejoined { Exit::Detach } else { Exit::Leave };
+                // A lasting seat that the player had before the join stays theirs.
+                let is_kept = joined.rejoined && is_lasting;
+                let exit = if is_kept { Exit::Detach } else { Exit::Leave };
                 seat.leave(None, exit, &mut self.wire);
             }
             id
