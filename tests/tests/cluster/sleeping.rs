@@ -364,6 +364,33 @@ async fn quick_play_leads_back_to_a_sleeper_with_a_short_grace_period() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn quick_play_leads_back_to_a_match_that_falls_asleep_during_the_search() {
+    let cluster = TestCluster::builder(2).short_timing().start().await;
+    let source = SLEEPER.replace("graceMs: YEAR_MS", "graceMs: 50, comeBack: true");
+    publish(&cluster, &source).await;
+    let ((account, mut ana), quick) = (player(&cluster).await, json!({"module": "sleeper", "resume": true}));
+    let first = ana.ask("match.quick", quick.clone()).await.unwrap();
+    let id = first["match"].as_str().unwrap();
+    let order = async || cluster.ops(0).post(&format!("/v1/matches/{id}/sleep"), json!({})).await;
+    for round in 0..20 {
+        drop(ana);
+        eventually("the seat has lapsed, and the match sleeps", async || {
+            let view = cluster.ops(0).match_view(id).await;
+            view["players"] == 0 && order().await.0 == 200
+        })
+        .await;
+        ana = device(&cluster, round % 2, &account).await;
+        let lull = tokio::time::timeout(Duration::from_millis(300), async {
+            loop {
+                order().await;
+            }
+        });
+        let (back, _) = tokio::join!(ana.ask("match.quick", quick.clone()), lull);
+        assert_eq!(back.unwrap()["match"], id, "round {round}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_upgrade_wakes_no_sleeper_and_reaches_each_before_its_timer_unless_it_is_rolled_back() {
     let mut cluster = started(1).await;
     let (account, ana) = player(&cluster).await;

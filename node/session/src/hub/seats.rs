@@ -12,6 +12,7 @@ use futures_util::StreamExt;
 use rookery_boxed::boxed;
 use rookery_gossip::Member;
 use rookery_protocol::client::Role;
+use rookery_protocol::error::ErrorCode;
 use rookery_protocol::peer::seats::{FoundSeat, SeatSurvey};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest, Standing};
 use rookery_protocol::{MatchId, PlayerId};
@@ -85,12 +86,14 @@ impl Hub {
         let mut seats: Vec<FoundSeat> = own.cloned().collect();
         // Without the store no match gets another owner, or wakes.
         if *self.context().store().up().borrow() {
-            let mut rows = self.woken_for(player, module).await;
+            let mut rows = self.rows_awaiting(player, module).await;
+            let awaiting = BTreeSet::from_iter(rows.iter().map(|row| row.id));
             if survey.is_partial {
                 rows.extend(self.rows_with(survey, player).await.unwrap_or_default());
             }
             rows.retain(|row| is_wanted(&row.module) && seats.iter().all(|seat| seat.target != row.id));
-            let asking: Vec<_> = rows.into_iter().map(|row| self.seat_in(row, player)).collect();
+            let ask = |row: MatchRow| self.seat_in(awaiting.contains(&row.id), row, player);
+            let asking: Vec<_> = rows.into_iter().map(ask).collect();
             let found = futures_util::stream::iter(asking).buffer_unordered(MATCHES_AT_ONCE);
             let found: Vec<_> = found.take_until(tokio::time::sleep(OWNED_WITHIN)).collect().await;
             seats.extend(found.into_iter().flatten());
@@ -100,8 +103,8 @@ impl Hub {
         seats
     }
 
-    /// Wakes the matches of a module that wait for a player to come back. Returns them, and those that may have woken since the survey.
-    async fn woken_for(&self, player: PlayerId, module: Option<&str>) -> Vec<MatchRow> {
+    /// The sleeping matches of a module that wait for a player to come back, and those that may have woken since the survey.
+    async fn rows_awaiting(&self, player: PlayerId, module: Option<&str>) -> Vec<MatchRow> {
         let Some(module) = module else { return Vec::new() };
         let manifest = match self.matches().modules().resolve(module).await {
             Ok(published) if published.manifest.may_await_asleep() => published.manifest,
@@ -112,12 +115,7 @@ impl Hub {
             .store()
             .matches_awaiting(player, manifest.name, MATCHES_AT_ONCE as u32)
             .await;
-        let waking = Vec::from_iter(rows.unwrap_or_default().into_iter().map(|row| self.matches().wake(row)));
-        futures_util::future::join_all(waking)
-            .await
-            .into_iter()
-            .flatten()
-            .collect()
+        rows.unwrap_or_default()
     }
 
     /// The matches in which a player has been, and may still be.
@@ -135,31 +133,47 @@ impl Hub {
         Ok(rows)
     }
 
-    /// Asks the owner of a match, or the next one if there will be one.
-    async fn seat_in(&self, mut row: MatchRow, player: PlayerId) -> Option<FoundSeat> {
-        let is_member = |node| self.member().is_member(&node);
-        while row.status.is_live() && !row.is_sleeping() {
+    /// Asks the owner of a match, or the next one if there will be one. With `wakes`, it is woken as often as it falls asleep meanwhile.
+    async fn seat_in(&self, wakes: bool, mut row: MatchRow, player: PlayerId) -> Option<FoundSeat> {
+        let (store, is_member) = (self.context().store(), |node| self.member().is_member(&node));
+        while row.status.is_live() && (wakes || !row.is_sleeping()) {
             let owner = &row.configuration.owner;
-            if row.is_parked() {
+            let mut has_none = false;
+            if row.is_sleeping() {
+                match self.matches().wake(row.clone()).await {
+                    Ok(awake) => {
+                        row = awake;
+                        continue;
+                    }
+                    Err(refusal) if refusal.code == ErrorCode::Unavailable => {}
+                    Err(_) => return None,
+                }
+            } else if row.is_parked() {
                 // A parked match that is asked for resumes before the others.
                 self.matches().look_up(row.id, None).await.ok()?;
             } else if is_member(owner.clone()) {
-                // This answer shows that the match runs there, so the next one has it.
+                // This answer shows that the match runs there, so the next one has it, unless the match leaves in between.
                 if let Some(standing) = self.standing_at(&owner.name, row.id, player).await {
                     let request = PeerRequest::Seats { players: vec![player] };
                     let answer = self.parts.peers.ask(&owner.name, &request, ANSWERED_WITHIN).await;
                     if let Ok(PeerAnswer::Seats(survey)) = answer {
-                        let seat = survey.seats.into_iter().find(|seat| seat.target == row.id);
-                        if seat.is_some() || standing != Standing::Seated {
-                            return seat;
+                        if let Some(seat) = survey.seats.into_iter().find(|seat| seat.target == row.id) {
+                            return Some(seat);
                         }
+                        has_none = standing != Standing::Seated;
                     }
                 }
             } else if !row.is_saved() && !row.configuration.backup.clone().is_some_and(is_member) {
                 return None;
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
-            row = self.context().store().read_match(row.id).await.ok()??;
+            if !has_none {
+                tokio::time::sleep(LOOK_AGAIN).await;
+            }
+            let epoch = row.configuration.epoch;
+            row = store.read_match(row.id).await.ok()??;
+            if has_none && row.configuration.epoch == epoch {
+                return None;
+            }
         }
         None
     }
