@@ -1,4 +1,5 @@
-// Finding, creating and joining matches and worlds. A join that is cancelled is aborted, or gives up a new seat that it gets.
+// Finding, creating and joining matches and worlds. A join that is cancelled is aborted, or gives up the seat that it gets,
+// unless that is a lasting one that the player had before.
 
 #nullable enable
 

@@ -4,7 +4,7 @@
 mod synced;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ use crate::machine::{
     Time, is_state_frame, tree_of,
 };
 use crate::mailbox::Mailbox;
-use crate::matches::{Match, Table};
+use crate::matches::{Keeping, Match, Table};
 use crate::probes::Probes;
 use crate::shared_copy::SharedCopy;
 use crate::socket::{BROKEN, Socket, SocketEvent, SocketEvents};
@@ -61,8 +61,7 @@ enum Waiting {
 /// A handle of the application that has a seat.
 struct Holder {
     table: Weak<Table>,
-    /// Whether the drop of the handle detaches instead of leaving.
-    keeps_seat: Arc<AtomicBool>,
+    keeping: Arc<Keeping>,
     leaving: Option<CallId>,
 }
 
@@ -446,13 +445,13 @@ impl Driver {
                 self.done(call, Ok(()))
             }
             Effect::Joined { call, seat, joined } => {
-                // If nobody waits for the match it is dropped here, which gives up a seat that does not last.
+                // If nobody waits for the match it is dropped here, as after an abort.
                 if let Some(commands) = self.commands.upgrade() {
                     let copy = self.seat_copy(seat, &joined);
                     let table = Arc::new(Table::new(seat, joined, commands, copy));
                     let holder = Holder {
                         table: Arc::downgrade(&table),
-                        keeps_seat: table.keeps_seat.clone(),
+                        keeping: table.keeping.clone(),
                         leaving: None,
                     };
                     self.holders.entry(seat).or_default().push(holder);
@@ -587,7 +586,7 @@ impl Driver {
     fn keep_seat(&mut self, seat: SeatId, call: Option<CallId>) {
         self.detaching.extend(call);
         for holder in self.holders.get(&seat).into_iter().flatten() {
-            holder.keeps_seat.store(true, Ordering::Release);
+            holder.keeping.has_detached.store(true, Ordering::Release);
         }
     }
 
@@ -615,7 +614,7 @@ impl Driver {
         let is_dropped = |holder: &mut Holder| holder.table.strong_count() == 0 && holder.leaving.is_none();
         for holder in holders.extract_if(.., is_dropped).collect::<Vec<_>>() {
             let call = self.call(Waiting::Nobody);
-            if holder.keeps_seat.load(Ordering::Acquire) || self.session.is_lasting(seat) {
+            if holder.keeping.detaches(self.session.is_lasting(seat)) {
                 self.detaching.insert(call);
             }
             self.inputs.push_back(Input::Leave { seat, call });

@@ -48,8 +48,7 @@ impl Future for Applied {
 pub(crate) struct Table {
     seat: SeatId,
     rejoined: bool,
-    /// Whether dropping the handle detaches instead of leaving. The client's task reads it after the drop.
-    pub(crate) keeps_seat: Arc<AtomicBool>,
+    pub(crate) keeping: Arc<Keeping>,
     commands: mpsc::Sender<Command>,
     events: Mailbox<MatchEvent>,
     view: Mutex<View>,
@@ -128,13 +127,19 @@ impl Match {
         .await
     }
 
+    /// Marks the handle as the application's.
+    pub(crate) fn hand_out(self) -> Self {
+        self.table.keeping.is_wanted.store(true, Ordering::Release);
+        self
+    }
+
     /// Stops following the match and keeps the seat, which counts as away until a join takes it again. The handle is then over, as after
     /// [`Match::leave`]. Whatever the outcome, dropping a handle that the seat has now does not give it up any more.
     ///
     /// # Errors
     /// The server refuses, as a node of an earlier version does with `unknown_type`; the match goes on.
     pub async fn detach(&self) -> Result<(), Error> {
-        self.table.keeps_seat.store(true, Ordering::Release);
+        self.table.keeping.has_detached.store(true, Ordering::Release);
         let (seat, table, detaches) = (self.table.seat, Arc::downgrade(&self.table), true);
         ask(&self.table.commands, |reply| Command::Leave {
             seat,
@@ -228,6 +233,20 @@ impl Match {
     }
 }
 
+/// Whether dropping a handle detaches instead of leaving. The client's task reads it after the drop.
+#[derive(Debug)]
+pub(crate) struct Keeping {
+    pub(crate) has_detached: AtomicBool,
+    /// The player had the seat before, or the application has got the handle.
+    pub(crate) is_wanted: AtomicBool,
+}
+
+impl Keeping {
+    pub(crate) fn detaches(&self, is_lasting: bool) -> bool {
+        self.has_detached.load(Ordering::Acquire) || is_lasting && self.is_wanted.load(Ordering::Acquire)
+    }
+}
+
 impl Table {
     pub(crate) fn new(
         seat: SeatId,
@@ -247,7 +266,10 @@ impl Table {
         Self {
             seat,
             rejoined,
-            keeps_seat: Arc::default(),
+            keeping: Arc::new(Keeping {
+                has_detached: false.into(),
+                is_wanted: rejoined.into(),
+            }),
             commands,
             events: Mailbox::new(EVENTS_MAX),
             view: Mutex::new(view),

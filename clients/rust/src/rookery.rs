@@ -275,7 +275,7 @@ impl Rookery {
     }
 
     /// Sends any other request of the protocol and returns its answer. A seat that results from it is left again at
-    /// once: use [`Rookery::join_by`] to join.
+    /// once, unless it is a lasting one that the player had before: use [`Rookery::join_by`] to join.
     ///
     /// # Errors
     /// The server refuses.
@@ -292,7 +292,7 @@ impl Rookery {
         }
         let _guard = JoinGuard(&self.handle.commands);
         match self.ask(message).await? {
-            Answer::Match(joined) => Ok(joined),
+            Answer::Match(joined) => Ok(joined.hand_out()),
             Answer::Message(answer) => Err(Error::new(
                 ErrorCode::BadMessage,
                 format!("the answer is no match but {}", answer.kind),

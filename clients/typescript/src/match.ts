@@ -235,6 +235,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
         this.state.clear();
         return seat === this.seat ? undefined : this.emit("reseated", seat);
       case "moved":
+        this.wantsSeat = event.joined.lasting;
         this.sit(event.joined);
         this.state.clear();
         return this.emit("moved");

@@ -44,3 +44,19 @@ test("components show the link, published values and players as they are now", a
   assert.equal(board?.toJSON(), "offline, round 2, 1 players");
   act(() => board?.unmount());
 });
+
+test("a transfer says whether an unmount is to keep the seat", async () => {
+  for (const lasting of [true, false]) {
+    const { game } = await play((asked) => {
+      if (asked.type === "match.quick") return [{ ...JOINED, id: asked.id ?? null, lasting: !lasting }];
+      return asked.type === "match.send" ? [{ ...JOINED, type: "match.moved", to: "next", lasting }] : opens(asked);
+    });
+    await game.guest();
+    const match = await game.quick("x");
+    const moved = new Promise<void>((resolve) => match.on("moved", resolve));
+    match.send(null).catch(() => {});
+    await moved;
+    game.close();
+    assert.equal(match.wantsSeat, lasting);
+  }
+});

@@ -343,7 +343,10 @@ impl Seat {
     pub(super) fn answered(&mut self, asked: SeatAsked, answer: Message, wire: &mut Wire) {
         match asked {
             SeatAsked::Join if answer.kind == "error" => self.not_joined(Error::of_message(answer), wire),
-            SeatAsked::Join => self.joined(Joined::read(&answer, "match"), wire),
+            SeatAsked::Join => {
+                self.is_lasting = answer.is_true("lasting");
+                self.joined(Joined::read(&answer, "match"), wire);
+            }
             SeatAsked::Leave => self.leave_answered(answer, wire),
             SeatAsked::Input(call) => {
                 self.inputs.answered(call, answer, wire);
@@ -422,7 +425,10 @@ impl Seat {
                 self.reset(seq, players, wire);
                 self.sit(self.number, n, wire);
             }
-            "match.moved" => self.move_to(Joined::read(&push, "to"), wire),
+            "match.moved" => {
+                self.is_lasting = push.is_true("lasting");
+                self.move_to(Joined::read(&push, "to"), wire);
+            }
             // The match forgot the seat, because it goes on from an older save: it gives out another one.
             "match.kicked" if reason == "restored" => self.join(&self.target.clone(), wire),
             "match.kicked" if reason == "replaced" => self.end(Over::Replaced, wire),

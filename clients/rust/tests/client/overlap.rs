@@ -75,6 +75,41 @@ async fn dropping_the_handle_of_a_lasting_seat_detaches() {
 }
 
 #[tokio::test]
+async fn a_transfer_says_whether_the_drop_detaches_and_a_new_lasting_seat_that_nobody_got_is_left() {
+    for (lasted, exit) in [(false, "match.detach"), (true, "match.leave")] {
+        let server = Server::start(move |connection, asked| {
+            let mut answers = echo(connection, asked);
+            if asked["type"] == "match.join" {
+                answers[0]["lasting"] = lasted.into();
+                let mut moved = joins(&json!({}));
+                moved.as_object_mut().unwrap().remove("id");
+                (moved["type"], moved["to"]) = ("match.moved".into(), "next".into());
+                moved["lasting"] = (!lasted).into();
+                answers.extend((asked["ctx"] == "move").then_some(moved));
+            }
+            answers
+        })
+        .await;
+        let game = server.guest().await;
+        let seat = game.join("m", json!("move")).await.unwrap();
+        server.eventually("the player has moved", |_| seat.id() == "next").await;
+        drop(seat);
+        server.eventually(exit, |heard| says(heard, exit)).await;
+    }
+    let server = Server::start(|connection, asked| {
+        let mut answers = echo(connection, asked);
+        if asked["type"] == "match.join" {
+            answers[0]["lasting"] = true.into();
+        }
+        answers
+    })
+    .await;
+    let game = server.guest().await;
+    game.request("match.join", json!({"match": "m"})).await.unwrap();
+    server.eventually("it leaves", |heard| says(heard, "match.leave")).await;
+}
+
+#[tokio::test]
 async fn a_seat_stays_when_a_handle_has_detached_or_a_lasting_one_is_not_handed_out() {
     let server = Server::start(|connection, asked| match asked["type"].as_str().unwrap() {
         "match.join" => {
