@@ -68,8 +68,8 @@ use rookery_runtime::matches::recording::MatchCapture;
 use rookery_runtime::matches::scan::{self, SCAN_MAX};
 use rookery_runtime::wasm::profile::Samples;
 
-pub use self::admission::refusal_in;
 use self::admission::{Admissions, failed_to_start, is_starting};
+pub use self::admission::{holds, refusal_in};
 pub(crate) use self::apply::COST_FREE;
 use self::audience::Audience;
 use self::blame::Blame;

@@ -168,13 +168,14 @@ impl Watching {
     /// Asks the owner's index of seats. The recording is some seconds behind, and may have stopped.
     async fn is_seated(&self, row: &MatchRow, session: &Session) -> Result<bool, Refusal> {
         let player = session.player();
-        if row.is_sleeping() {
-            let read = session.hub().context().store().read_sleepers(&[row.id]).await;
-            let sleeper = read.map_err(|error| unavailable(&error))?.pop();
-            return Ok(sleeper
-                .ok_or_else(|| try_again("the match has just woken"))?
-                .players
-                .contains(&player));
+        let unknown = || try_again("the match's node does not say who plays in it");
+        let version = format!("{}@{}", row.module, row.digest);
+        let version = session.hub().matches().modules().resolve(&version).await;
+        // The index does not have a match that has fallen asleep since this row was read, or is still waking.
+        if !version.is_ok_and(|version| version.manifest.sleep_after_ms().is_none()) {
+            let asking = tokio::time::timeout(ASK_WITHIN, session.hub().seat_in(row.clone(), player));
+            let seat = asking.await.map_err(|_| unknown())??;
+            return Ok(seat.is_some_and(|seat| seat.hold.role == Role::Player));
         }
         let request = PeerRequest::Seats { players: vec![player] };
         match self
@@ -185,7 +186,7 @@ impl Watching {
             Ok(PeerAnswer::Seats(survey)) => {
                 Ok((survey.seats.iter()).any(|seat| seat.target == row.id && seat.hold.role == Role::Player))
             }
-            _ => Err(try_again("the match's node does not say who plays in it")),
+            _ => Err(unknown()),
         }
     }
 

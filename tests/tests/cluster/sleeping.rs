@@ -391,6 +391,54 @@ async fn quick_play_leads_back_to_a_match_that_falls_asleep_during_the_search() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_search_leads_back_at_the_bound_wakes_no_other_sleeper_and_passes_over_one_that_cannot_wake() {
+    let builder = TestCluster::builder(1).set("limits.sleeping_per_player", 2);
+    let cluster = builder.start().await;
+    publish(&cluster, &SLEEPER.replace("maxSpectators: 1", "comeBack: true")).await;
+    let (_, ana) = player(&cluster).await;
+    let a = sleeper(&cluster, &ana, &[json!(["label", "a"])]).await;
+    let b = sleeper(&cluster, &ana, &[json!(["label", "b"])]).await;
+    let before = asleep(&cluster, &b).await;
+    let quick = async |turn: &str| {
+        let search = json!({"module": "sleeper", "resume": true, "label": {"turn": turn}});
+        ana.ask("match.quick", search).await
+    };
+    assert_eq!(quick("c").await.unwrap_err().code, "match.too_many");
+    assert_eq!(quick("a").await.unwrap()["match"], a);
+    assert_eq!(cluster.ops(0).match_view(&b).await["epoch"], before["epoch"]);
+
+    let damage = format!("update sleepers set state = substr(state, 1, 99) where match_id = '{b}'");
+    SqlConnection::open(cluster.store_url()).await.run(&damage).await;
+    assert_ne!(quick("b").await.unwrap()["match"], b);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_players_list_has_a_match_while_it_wakes_and_falls_asleep() {
+    let cluster = started(1).await;
+    let (_, ana) = player(&cluster).await;
+    let id = sleeper(&cluster, &ana, &[]).await;
+    let toss = async {
+        for order in ["wake", "sleep"].repeat(150) {
+            let path = format!("/v1/matches/{id}/{order}");
+            cluster.ops(0).post(&path, json!({})).await;
+        }
+    };
+    let list = async {
+        loop {
+            match ana.ask("match.mine", json!({})).await {
+                Ok(page) => assert_eq!(page["matches"][0]["match"], id),
+                Err(refusal) => assert_eq!(refusal.code, "rate_limited"),
+            }
+        }
+    };
+    tokio::select! {
+        () = toss => {}
+        () = list => {}
+    }
+    assert!(asleep(&cluster, &id).await["epoch"].as_u64() > Some(20));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_upgrade_wakes_no_sleeper_and_reaches_each_before_its_timer_unless_it_is_rolled_back() {
     let mut cluster = started(1).await;
     let (account, ana) = player(&cluster).await;

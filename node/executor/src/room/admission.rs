@@ -23,6 +23,7 @@ use rookery_runtime::matches::part::{Admission, HostPart};
 
 use self::claims::{Claim, Holder};
 pub(super) use self::claims::{Reclaim, asked_ms, holds_seat, judge_reclaim};
+pub use self::coming_back::holds;
 pub(super) use self::coming_back::{awaited, newest_players, occupant};
 pub use self::starting::refusal_in;
 pub(super) use self::starting::{fail_with_start, failed_to_start, is_starting};
@@ -198,7 +199,7 @@ impl Admissions {
         let mark = (game.part().next_seat(), game.part().human_count() as u32, end.is_some());
         (self.holds_mark.replace(mark) != Some(mark)).then(|| match end {
             Some(_) => Vec::new(),
-            None => coming_back::holds(game),
+            None => holds(game.part(), game.module().manifest()),
         })
     }
 

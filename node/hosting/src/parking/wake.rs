@@ -190,8 +190,14 @@ impl Matches {
     /// `unavailable`, `internal`.
     pub async fn part_of_sleeper(&self, row: &MatchRow) -> Result<HostPart, Refusal> {
         let stored = read_state(self, row.id, row.configuration.epoch).await?;
-        let (_, part) = beside_matches("waking", || stored.ok_or_else(not_now)?.open()).await??;
-        HostPart::decode(&part).map_err(unreadable)
+        let decode = || {
+            let part = match stored.ok_or_else(not_now)? {
+                Stored::Packed(packed) => unpack(&packed).map_err(unreadable)?.1,
+                Stored::Image { part, .. } => part,
+            };
+            HostPart::decode(&part).map_err(unreadable)
+        };
+        tokio::task::spawn_blocking(decode).await.map_err(|_| not_now())?
     }
 
     /// Refuses a player another match of a module that sleeps, if they have as many sleepers as they may.

@@ -1,15 +1,18 @@
 //! `match.mine`: the matches in which a player has a seat. It wakes none.
 //!
 //! The store names the matches in which the player has been, and knows the seats of those that sleep. The nodes know the seats of the
-//! others. The store is read before the nodes are asked, and again if a match may have fallen asleep in between.
+//! others. The store is read before the nodes are asked, and again if a match may have fallen asleep in between. A match
+//! that is still unaccounted for may be waking, and is asked by itself.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use rookery_boxed::boxed;
 use rookery_hosting::modules::unavailable;
 use rookery_protocol::client::{OwnMatch, Role};
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::ListQuery;
+use rookery_protocol::peer::seats::FoundSeat;
 use rookery_protocol::{MatchId, PlayerId};
 use rookery_store::PlayedMatch;
 
@@ -17,6 +20,9 @@ use super::Hub;
 
 /// A page ends after this many bytes of labels, so that it fits into a client's outbox.
 const PAGE_BYTES_MAX: usize = 256 << 10;
+
+/// How long a page waits for a match that is between its row and its node.
+const SETTLED_WITHIN: Duration = Duration::from_secs(2);
 
 #[boxed]
 impl Hub {
@@ -41,15 +47,8 @@ impl Hub {
         for seat in self.survey_seats(&|_| true, &[player]).await.seats {
             let is_meant = query.module.as_ref().is_none_or(|module| *module == seat.module) && is_on_page(seat.target);
             let is_stored = || played.iter().any(|played| played.row.id == seat.target);
-            if is_meant
-                && seat.hold.role == Role::Player
-                && !seat.hold.is_lapsed
-                && (seat.label.is_some() || is_stored())
-            {
-                found.insert(
-                    seat.target,
-                    entry(seat.target, seat.module, seat.label.unwrap_or_default(), "running"),
-                );
+            if is_meant && (seat.label.is_some() || is_stored()) {
+                found.extend(running(seat));
             }
         }
         if played
@@ -65,6 +64,10 @@ impl Hub {
                     found.entry(id).or_insert(own);
                 }
             }
+            let mut rows = Vec::from_iter(again.into_iter().map(|played| played.row));
+            rows.retain(|row| !row.is_sleeping() && is_on_page(row.id) && !found.contains_key(&row.id));
+            let seats = self.seats_in(rows, player, SETTLED_WITHIN).await;
+            found.extend(seats.into_iter().filter_map(running));
         }
         let (mut page, mut bytes) = (Vec::<OwnMatch>::new(), 0);
         for own in found.into_values().rev() {
@@ -87,6 +90,11 @@ impl Hub {
         let is_heard = self.member().is_member(&row.configuration.owner) && !self.member().suspects_failure();
         (!row.is_sleeping() && !is_heard).then(|| (row.id, entry(row.id, row.module.clone(), Vec::new(), "waiting")))
     }
+}
+
+fn running(seat: FoundSeat) -> Option<(MatchId, OwnMatch)> {
+    let own = entry(seat.target, seat.module, seat.label.unwrap_or_default(), "running");
+    (seat.hold.role == Role::Player && !seat.hold.is_lapsed).then_some((seat.target, own))
 }
 
 fn asleep(PlayedMatch { row, seated_label }: &PlayedMatch) -> Option<(MatchId, OwnMatch)> {

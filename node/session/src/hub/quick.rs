@@ -145,11 +145,14 @@ impl Hub {
                 "matches of this module are not found by match.quick",
             ));
         }
-        if published.manifest.has_lasting_seats() {
-            self.matches()
-                .check_sleepers(session.player(), &published.manifest)
-                .await?;
-        }
+        let may_have_another = match published.manifest.has_lasting_seats() {
+            true => {
+                self.matches()
+                    .check_sleepers(session.player(), &published.manifest)
+                    .await
+            }
+            false => Ok(()),
+        };
         let options = JoinOptions {
             place: None,
             role: JoinRole::Player,
@@ -174,6 +177,9 @@ impl Hub {
         let until = Instant::now() + SEARCH_WITHIN;
         let (mut tried, mut seated, mut unusable) = (HashSet::new(), Vec::new(), 0);
         while unusable < UNUSABLE_MATCHES_MAX && Instant::now() < until {
+            if avoids_own || !looks_back {
+                may_have_another.clone()?;
+            }
             let (answer, answered) = oneshot::channel();
             let call = QueuedCall {
                 id,
@@ -205,9 +211,7 @@ impl Hub {
                         continue;
                     };
                     match self.try_join(session, id, back, &options).await {
-                        Err(refusal) if has_no_room(&refusal) || refusal.code == ErrorCode::MatchRefused => {
-                            tried.insert(back)
-                        }
+                        Err(refusal) if has_no_room(&refusal) || is_barred(&refusal) => tried.insert(back),
                         joined => return joined.inspect(|()| self.context().metrics().seats_found_again.inc()),
                     };
                     continue;
@@ -497,6 +501,11 @@ fn has_no_room(refusal: &Refusal) -> bool {
             .details
             .get("reason")
             .is_some_and(|reason| reason == INPUT_SLOWED)
+}
+
+/// Whether the match does not take its player back, or cannot be woken.
+fn is_barred(refusal: &Refusal) -> bool {
+    matches!(refusal.code, ErrorCode::MatchRefused | ErrorCode::ModuleInvalid)
 }
 
 /// Whether another player may be able to create the match: the refusal is about the parameters of this one, or about

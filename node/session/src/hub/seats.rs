@@ -2,7 +2,7 @@
 //!
 //! Every node is asked, and answers from memory. That misses a match that is parked or whose owner is being replaced. So while any node
 //! reports that, the database and the backups name the matches in which the player has been, and their next owners are waited for.
-//! The database also names the sleeping matches that a search leads back to.
+//! The database also names the sleeping matches that a search leads back to. Their seats are read there, and only the join wakes one.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -11,8 +11,9 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use rookery_boxed::boxed;
 use rookery_gossip::Member;
+use rookery_hosting::modules::unavailable;
 use rookery_protocol::client::Role;
-use rookery_protocol::error::ErrorCode;
+use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::seats::{FoundSeat, SeatSurvey};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest, Standing};
 use rookery_protocol::{MatchId, PlayerId};
@@ -87,16 +88,12 @@ impl Hub {
         // Without the store no match gets another owner, or wakes.
         if *self.context().store().up().borrow() {
             let mut rows = self.rows_awaiting(player, module).await;
-            let awaiting = BTreeSet::from_iter(rows.iter().map(|row| row.id));
             if survey.is_partial {
                 rows.extend(self.rows_with(survey, player).await.unwrap_or_default());
             }
-            rows.retain(|row| is_wanted(&row.module) && seats.iter().all(|seat| seat.target != row.id));
-            let ask = |row: MatchRow| self.seat_in(awaiting.contains(&row.id), row, player);
-            let asking: Vec<_> = rows.into_iter().map(ask).collect();
-            let found = futures_util::stream::iter(asking).buffer_unordered(MATCHES_AT_ONCE);
-            let found: Vec<_> = found.take_until(tokio::time::sleep(OWNED_WITHIN)).collect().await;
-            seats.extend(found.into_iter().flatten());
+            let mut known = BTreeSet::from_iter(seats.iter().map(|seat| seat.target));
+            rows.retain(|row| is_wanted(&row.module) && known.insert(row.id));
+            seats.extend(self.seats_in(rows, player, OWNED_WITHIN).await);
         }
         seats.sort_by_key(|seat| Reverse(seat.target));
         seats.dedup_by_key(|seat| seat.target);
@@ -128,29 +125,40 @@ impl Hub {
             .filter(|(who, id)| *who == player && rows.iter().all(|row| row.id != *id));
         let recent: Vec<MatchId> = recent.map(|(_, id)| *id).collect();
         if !recent.is_empty() {
-            rows.extend(store.read_matches(&recent).await?.into_values());
+            let recent = store.read_matches(&recent).await?.into_values();
+            rows.extend(recent.filter(|row| !row.is_sleeping()));
         }
         Ok(rows)
     }
 
-    /// Asks the owner of a match, or the next one if there will be one. With `wakes`, it is woken as often as it falls asleep meanwhile.
-    async fn seat_in(&self, wakes: bool, mut row: MatchRow, player: PlayerId) -> Option<FoundSeat> {
+    /// The player's seats in those of these matches that answer in time.
+    pub(super) async fn seats_in(&self, rows: Vec<MatchRow>, player: PlayerId, within: Duration) -> Vec<FoundSeat> {
+        let asking: Vec<_> = rows.into_iter().map(|row| self.seat_in(row, player)).collect();
+        let found = futures_util::stream::iter(asking).buffer_unordered(MATCHES_AT_ONCE);
+        let found: Vec<_> = found.take_until(tokio::time::sleep(within)).collect().await;
+        found.into_iter().flatten().flatten().collect()
+    }
+
+    /// Asks the owner of a match, or the next one if there will be one, or reads the seat of a sleeper. The caller limits the time.
+    ///
+    /// # Errors
+    /// The match's row, or what a sleeper has stored, cannot be read.
+    pub async fn seat_in(&self, mut row: MatchRow, player: PlayerId) -> Result<Option<FoundSeat>, Refusal> {
         let (store, is_member) = (self.context().store(), |node| self.member().is_member(&node));
-        while row.status.is_live() && (wakes || !row.is_sleeping()) {
+        while row.status.is_live() {
             let owner = &row.configuration.owner;
             let mut has_none = false;
             if row.is_sleeping() {
-                match self.matches().wake(row.clone()).await {
-                    Ok(awake) => {
-                        row = awake;
-                        continue;
-                    }
+                match self.matches().seat_in_sleeper(&row, player).await {
                     Err(refusal) if refusal.code == ErrorCode::Unavailable => {}
-                    Err(_) => return None,
+                    read => return read,
                 }
             } else if row.is_parked() {
                 // A parked match that is asked for resumes before the others.
-                self.matches().look_up(row.id, None).await.ok()?;
+                self.matches()
+                    .look_up(row.id, None)
+                    .await
+                    .map_err(|error| unavailable(&error))?;
             } else if is_member(owner.clone()) {
                 // This answer shows that the match runs there, so the next one has it, unless the match leaves in between.
                 if let Some(standing) = self.standing_at(&owner.name, row.id, player).await {
@@ -158,24 +166,23 @@ impl Hub {
                     let answer = self.parts.peers.ask(&owner.name, &request, ANSWERED_WITHIN).await;
                     if let Ok(PeerAnswer::Seats(survey)) = answer {
                         if let Some(seat) = survey.seats.into_iter().find(|seat| seat.target == row.id) {
-                            return Some(seat);
+                            return Ok(Some(seat));
                         }
                         has_none = standing != Standing::Seated;
                     }
                 }
             } else if !row.is_saved() && !row.configuration.backup.clone().is_some_and(is_member) {
-                return None;
+                break;
             }
             if !has_none {
                 tokio::time::sleep(LOOK_AGAIN).await;
             }
-            let epoch = row.configuration.epoch;
-            row = store.read_match(row.id).await.ok()??;
-            if has_none && row.configuration.epoch == epoch {
-                return None;
+            match store.read_match(row.id).await.map_err(|error| unavailable(&error))? {
+                Some(now) if !has_none || now.configuration.epoch != row.configuration.epoch => row = now,
+                Some(_) | None => break,
             }
         }
-        None
+        Ok(None)
     }
 }
 

@@ -11,6 +11,7 @@ use rookery_protocol::peer::seats::{Hold, Via};
 use rookery_runtime::matches::event::Occupant;
 use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::{Admission, HostPart, Lapsed};
+use rookery_runtime::wasm::Manifest;
 
 /// How many of the newest seats a backup is told of with each change.
 const NEWEST_MAX: usize = 32;
@@ -52,9 +53,8 @@ pub(super) fn lapse_of(part: &HostPart, player: PlayerId) -> Option<&Lapsed> {
 }
 
 /// The players who have a seat or may come back to one.
-pub(super) fn holds(game: &Match) -> Vec<(PlayerId, Hold)> {
-    let (part, comes_back) = (game.part(), game.module().manifest().comes_back());
-    let is_resumable = game.module().manifest().leads_back();
+pub fn holds(part: &HostPart, manifest: &Manifest) -> Vec<(PlayerId, Hold)> {
+    let (comes_back, is_resumable) = (manifest.comes_back(), manifest.leads_back());
     let hold = |role, is_lapsed, via: &Option<Via>| Hold {
         role,
         is_lapsed,
@@ -71,7 +71,7 @@ pub(super) fn holds(game: &Match) -> Vec<(PlayerId, Hold)> {
 
 /// The players whom a search leads back to this match.
 pub(in crate::room) fn awaited(game: &Match) -> Vec<PlayerId> {
-    let holds = holds(game)
+    let holds = holds(game.part(), game.module().manifest())
         .into_iter()
         .filter(|(_, hold)| hold.is_resumable && hold.role == Role::Player);
     holds.map(|(player, _)| player).collect()
