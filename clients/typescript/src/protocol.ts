@@ -1403,6 +1403,8 @@ export interface Pushes {
     tick_hz: number;
     /** `true` if the module has synced state; absent otherwise. */
     synced: boolean;
+    /** `true` if the seat outlives the session, because the match sleeps and has a grace period of over five minutes; absent otherwise. A client should then detach, unless the player wants to give the seat up. */
+    lasting?: boolean;
   };
   /** Push. The match is over. */
   "match.ended": {

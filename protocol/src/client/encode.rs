@@ -622,9 +622,6 @@ impl MapWriter<'_> {
         if joined.rejoined {
             self.boolean("rejoined", true);
         }
-        if joined.lasting {
-            self.boolean("lasting", true);
-        }
     }
 
     /// Writes the fields that `match.joined` and `match.moved` have in common.
@@ -641,6 +638,9 @@ impl MapWriter<'_> {
         self.unsigned("tick_hz", joined.tick_hz.into());
         if joined.synced {
             self.boolean("synced", true);
+        }
+        if joined.lasting {
+            self.boolean("lasting", true);
         }
     }
 

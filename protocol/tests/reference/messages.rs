@@ -53,11 +53,7 @@ fn wire_name(owner: &str, name: &str) -> String {
 }
 
 /// Fields that are declared and not sent to clients.
-const NOT_FOR_CLIENTS: [(&str, &str); 3] = [
-    ("ListedMatch", "connected"),
-    ("match.moved", "rejoined"),
-    ("match.moved", "lasting"),
-];
+const NOT_FOR_CLIENTS: [(&str, &str); 2] = [("ListedMatch", "connected"), ("match.moved", "rejoined")];
 
 /// Structs that are written as an object where they are a field by themselves.
 const NESTED: [&str; 2] = ["Relation", "Group"];

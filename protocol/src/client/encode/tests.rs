@@ -498,6 +498,27 @@ fn service_messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
             },
         ),
         (
+            "match_moved_lasting",
+            None,
+            ServerMessage::MatchMoved {
+                from: MatchId::from_u128(4),
+                joined: MatchJoined {
+                    target,
+                    module: "village".into(),
+                    seat: 3,
+                    seq: 9,
+                    n: 0,
+                    at: 5,
+                    players: vec![],
+                    codec: PayloadCodec::Json,
+                    tick_hz: 2,
+                    rejoined: true,
+                    synced: true,
+                    lasting: true,
+                },
+            },
+        ),
+        (
             "queue_joined",
             Some(1),
             ServerMessage::Queue(QueueMessage::Joined { ticket, absent: vec![] }),
