@@ -169,10 +169,14 @@ impl Watching {
     async fn is_seated(&self, row: &MatchRow, session: &Session) -> Result<bool, Refusal> {
         let player = session.player();
         let unknown = || try_again("the match's node does not say who plays in it");
-        let version = format!("{}@{}", row.module, row.digest);
-        let version = session.hub().matches().modules().resolve(&version).await;
+        if row.is_sleeping() {
+            let read = session.hub().context().store().read_sleepers(&[row.id]).await;
+            if let Some(sleeper) = read.map_err(|error| unavailable(&error))?.pop() {
+                return Ok(sleeper.players.contains(&player));
+            }
+        }
         // The index does not have a match that has fallen asleep since this row was read, or is still waking.
-        if !version.is_ok_and(|version| version.manifest.sleep_after_ms().is_none()) {
+        if session.hub().matches().may_sleep(row).await {
             let asking = tokio::time::timeout(ASK_WITHIN, session.hub().seat_in(row.clone(), player));
             let seat = asking.await.map_err(|_| unknown())??;
             return Ok(seat.is_some_and(|seat| seat.hold.role == Role::Player));

@@ -36,6 +36,9 @@ pub struct FoundSeat {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<Vec<(String, String)>>,
     pub hold: Hold,
+    /// It was read from the database, and not reported by a node.
+    #[serde(skip)]
+    pub is_asleep: bool,
 }
 
 /// The answer to [`PeerRequest::Seats`](super::PeerRequest::Seats), or the sum of several.

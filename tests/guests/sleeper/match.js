@@ -22,8 +22,9 @@ export default class {
   sleptMs = 0;
   beats = 0;
 
-  load(_ctx, _setup, { by }) {
+  load(ctx, _setup, { by }) {
     if (this.isUnloadable) throw new Error("it does not load");
+    if (ctx.nowMs > this.loadsUntilMs) throw new Error("it no longer loads");
     if (by !== `${EDITION}.0.0`) this.diary.push(`edition ${EDITION}`);
   }
 
@@ -47,7 +48,9 @@ export default class {
     if (what === "timeout") setTimeout(() => this.note(ctx, "closure"), value);
     if (what === "every") ctx.every(value, "beat");
     if (what === "unloadable") this.isUnloadable = true;
+    if (what === "expire") this.loadsUntilMs = ctx.nowMs + value;
     if (what === "tell") ctx.mail.tell(1, value.to, value.text, { lossy: value.lossy });
+    if (what === "go") ctx.mail.transfer(1, seat, value);
     if (what === "job") ctx.commit().job("nudge", ctx.matchId, { afterMs: value });
     this.resync(ctx, seat);
   }

@@ -407,9 +407,24 @@ async fn a_search_leads_back_at_the_bound_wakes_no_other_sleeper_and_passes_over
     assert_eq!(quick("a").await.unwrap()["match"], a);
     assert_eq!(cluster.ops(0).match_view(&b).await["epoch"], before["epoch"]);
 
-    let damage = format!("update sleepers set state = substr(state, 1, 99) where match_id = '{b}'");
-    SqlConnection::open(cluster.store_url()).await.run(&damage).await;
-    assert_ne!(quick("b").await.unwrap()["match"], b);
+    put_down(&cluster, &ana, &a).await;
+    visit(&ana, &b).await;
+    act(&ana, &b, json!(["label", "a"])).await;
+    act(&ana, &b, json!(["expire", DAY_MS])).await;
+    put_down(&cluster, &ana, &b).await;
+    skip(&cluster, &b, 2 * DAY_MS).await;
+    assert_eq!(quick("a").await.unwrap()["match"], a);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transfer_into_a_sleeper_says_that_the_seat_lasts() {
+    let cluster = started(1).await;
+    let ((_, ana), (_, ben)) = (player(&cluster).await, player(&cluster).await);
+    let (to, from) = (sleeper(&cluster, &ben, &[]).await, ana.create("sleeper").await);
+    visit(&ana, &from).await;
+    ana.send(&from, 1, json!(["go", to])).await;
+    let moved = ana.push_where("the move", |push| push["type"] == "match.moved").await;
+    assert_eq!((&moved["to"], &moved["lasting"]), (&json!(to), &json!(true)));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -31,6 +31,7 @@ impl Executor {
                     quick_label,
                     label: listing.label,
                     hold,
+                    is_asleep: false,
                 })
             }));
         }

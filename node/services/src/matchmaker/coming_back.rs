@@ -97,7 +97,7 @@ impl Matchmaker {
         // The second search is for a ticket that went during the first.
         for _ in 0..2 {
             let seats = session.hub().seats_of(player, module).await;
-            if let Some(back) = Session::way_back(&seats, held, fits) {
+            if let Some(back) = session.hub().way_back(&seats, held, &fits).await {
                 self.context.metrics().seats_found_again.inc();
                 let refusal = Refusal::new(ErrorCode::QueueAlreadyWaiting, "the player has a match from this queue");
                 session.refuse(id, refusal.with("match", back.to_string()));

@@ -48,7 +48,7 @@ impl Hub {
             let is_meant = query.module.as_ref().is_none_or(|module| *module == seat.module) && is_on_page(seat.target);
             let is_stored = || played.iter().any(|played| played.row.id == seat.target);
             if is_meant && (seat.label.is_some() || is_stored()) {
-                found.extend(running(seat));
+                found.extend(held(seat));
             }
         }
         if played
@@ -64,10 +64,15 @@ impl Hub {
                     found.entry(id).or_insert(own);
                 }
             }
-            let mut rows = Vec::from_iter(again.into_iter().map(|played| played.row));
-            rows.retain(|row| !row.is_sleeping() && is_on_page(row.id) && !found.contains_key(&row.id));
+            let mut rows = Vec::new();
+            for PlayedMatch { row, .. } in again {
+                let is_open = !row.is_sleeping() && is_on_page(row.id) && !found.contains_key(&row.id);
+                if is_open && self.matches().may_sleep(&row).await {
+                    rows.push(row);
+                }
+            }
             let seats = self.seats_in(rows, player, SETTLED_WITHIN).await;
-            found.extend(seats.into_iter().filter_map(running));
+            found.extend(seats.into_iter().filter_map(held));
         }
         let (mut page, mut bytes) = (Vec::<OwnMatch>::new(), 0);
         for own in found.into_values().rev() {
@@ -92,8 +97,9 @@ impl Hub {
     }
 }
 
-fn running(seat: FoundSeat) -> Option<(MatchId, OwnMatch)> {
-    let own = entry(seat.target, seat.module, seat.label.unwrap_or_default(), "running");
+fn held(seat: FoundSeat) -> Option<(MatchId, OwnMatch)> {
+    let status = if seat.is_asleep { "sleeping" } else { "running" };
+    let own = entry(seat.target, seat.module, seat.label.unwrap_or_default(), status);
     (seat.hold.role == Role::Player && !seat.hold.is_lapsed).then_some((seat.target, own))
 }
 

@@ -205,13 +205,16 @@ impl Hub {
                                 .as_ref()
                                 .is_some_and(|label| criteria.label.iter().all(|pair| label.contains(pair)))
                     };
-                    let Some(back) = Session::way_back(&seats, &held, fits).filter(|_| !avoids_own) else {
+                    let fits = |seat: &FoundSeat| !avoids_own && fits(seat);
+                    let Some(back) = self.way_back(&seats, &held, &fits).await else {
                         seated = seats.iter().map(|seat| seat.target).collect();
                         tried.extend(seated.iter().filter(|_| avoids_own));
                         continue;
                     };
                     match self.try_join(session, id, back, &options).await {
-                        Err(refusal) if has_no_room(&refusal) || is_barred(&refusal) => tried.insert(back),
+                        Err(refusal) if has_no_room(&refusal) || refusal.code == ErrorCode::MatchRefused => {
+                            tried.insert(back)
+                        }
                         joined => return joined.inspect(|()| self.context().metrics().seats_found_again.inc()),
                     };
                     continue;
@@ -501,11 +504,6 @@ fn has_no_room(refusal: &Refusal) -> bool {
             .details
             .get("reason")
             .is_some_and(|reason| reason == INPUT_SLOWED)
-}
-
-/// Whether the match does not take its player back, or cannot be woken.
-fn is_barred(refusal: &Refusal) -> bool {
-    matches!(refusal.code, ErrorCode::MatchRefused | ErrorCode::ModuleInvalid)
 }
 
 /// Whether another player may be able to create the match: the refusal is about the parameters of this one, or about

@@ -2,7 +2,7 @@
 //!
 //! Every node is asked, and answers from memory. That misses a match that is parked or whose owner is being replaced. So while any node
 //! reports that, the database and the backups name the matches in which the player has been, and their next owners are waited for.
-//! The database also names the sleeping matches that a search leads back to. Their seats are read there, and only the join wakes one.
+//! The database also names the sleeping matches that a search leads back to. Their seats are read there, and only the chosen one wakes.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -38,6 +38,28 @@ impl Hub {
     pub async fn seats_of(&self, player: PlayerId, module: Option<&str>) -> Vec<FoundSeat> {
         self.complete(&self.survey_seats(&|_| true, &[player]).await, player, module)
             .await
+    }
+
+    /// As [`Session::way_back`], but a sleeper is woken, and passed over if it cannot be. One that is only delayed is not.
+    pub async fn way_back(
+        &self,
+        seats: &[FoundSeat],
+        held: &[MatchId],
+        fits: &(dyn Fn(&FoundSeat) -> bool + Sync),
+    ) -> Option<MatchId> {
+        let mut passed = held.to_vec();
+        loop {
+            let back = Session::way_back(seats, &passed, fits)?;
+            if seats.iter().any(|seat| seat.target == back && seat.is_asleep)
+                && let Ok(Some(row)) = self.context().store().read_match(back).await
+                && let Err(refusal) = self.matches().wake(row).await
+                && refusal.code != ErrorCode::Unavailable
+            {
+                passed.push(back);
+            } else {
+                return Some(back);
+            }
+        }
     }
 
     /// This node's part of a survey: the seats in its matches, and the matches of its sessions.

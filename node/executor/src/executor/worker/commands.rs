@@ -444,7 +444,10 @@ impl Worker {
             }
             ControlCommand::Standing { player, reply } => {
                 // Who has this answer relies on the index of seats and on the listing, which a match gets with its first flush.
-                self.flush();
+                let owned = slot.and_then(|slot| self.rooms[slot].as_ref());
+                if owned.is_some_and(|owned| owned.listing.is_none()) {
+                    self.flush();
+                }
                 // A paused match may continue on another node by now: what is known of its players here may be out of date.
                 let slot = slot.filter(|slot| !self.is_paused(*slot));
                 let room = slot.and_then(|slot| self.open_room(slot));
