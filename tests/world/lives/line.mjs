@@ -41,7 +41,8 @@ export class Line extends EventEmitter {
       constructor(url, protocol) {
         super(route(url), protocol);
         line.#sockets.add(this);
-        this.on("message", (frame, isBinary) => isBinary || line.emit("heard", JSON.parse(frame)));
+        // `ws` still delivers to a socket that its client has closed, and no longer reads.
+        this.on("message", (frame, isBinary) => isBinary || this.readyState !== WebSocket.OPEN || line.emit("heard", JSON.parse(frame)));
       }
 
       send(frame) {
