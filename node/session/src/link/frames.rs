@@ -1,5 +1,7 @@
 //! Frames from the owner: their order, gaps between them, and what each item of them changes here.
 
+use std::sync::Arc;
+
 use rookery_protocol::NodeLife;
 use rookery_protocol::client::ServerMessage;
 use rookery_protocol::peer::{DownFrame, Item, UpBody};
@@ -168,10 +170,16 @@ impl<L: Listener> MatchLink<L> {
             Item::Left { req, .. } if self.detaching.remove(&req).is_some() => {}
             Item::Left { req, seat } => {
                 if let Some(pending) = self.pending.remove(&req) {
-                    pending.session.forget_match(self.match_id);
-                    pending
-                        .session
-                        .send(pending.id, &ServerMessage::MatchLeft { target: self.match_id });
+                    let session = &pending.session;
+                    // The answer may be so late that the session has another seat, or has asked for one.
+                    let mut others = self.seats.iter().filter(|(other, _)| **other != seat);
+                    if !others.any(|(_, local)| Arc::ptr_eq(&local.session, session)) {
+                        match self.is_joining(session) {
+                            true => session.lose_seat(self.match_id),
+                            false => session.forget_match(self.match_id),
+                        }
+                    }
+                    session.send(pending.id, &ServerMessage::MatchLeft { target: self.match_id });
                 }
                 // A request that was resent is answered twice, and the second answer may find a later connection too.
                 if self.seats.get(&seat).is_some_and(|local| local.is_leaving)

@@ -136,3 +136,23 @@ fn a_join_that_passes_its_check_at_the_last_moment_waits_for_the_owner() {
     link.wake(15_010, &*uplink);
     assert_eq!(asking.answers(15_020), ["match.joined"]);
 }
+
+#[test]
+fn the_late_answer_to_a_repeated_leave_does_not_take_the_next_seat() {
+    let mut asking = Asking::new();
+    for id in [1, 2] {
+        (asking.gateway.link).leave(0, &asking.client, Some(id), &asking.gateway.uplink);
+    }
+    let lost = asking.gateway.uplink.queue.lock().pop_back();
+    // The client panics if it is told to forget the match at any other time.
+    asking.client.over.store(true, Ordering::Relaxed);
+    assert_eq!(asking.answers(1), ["match.left"]);
+    asking.client.over.store(false, Ordering::Relaxed);
+    asking.join(Some(3));
+    assert_eq!(asking.answers(2), ["match.joined"]);
+    asking.gateway.uplink.queue.lock().extend(lost);
+    assert_eq!(asking.answers(3), ["match.left"]);
+    asking.send(Some(4), None);
+    asking.answers(4);
+    assert_eq!(asking.answers(500), ["match.input_failed"]);
+}
