@@ -212,7 +212,10 @@ impl Hub {
                         continue;
                     };
                     match self.try_join(session, id, back, &options).await {
-                        Err(refusal) if has_no_room(&refusal) || refusal.code == ErrorCode::MatchRefused => {
+                        Err(refusal)
+                            if has_no_room(&refusal)
+                                || matches!(refusal.code, ErrorCode::MatchRefused | ErrorCode::ModuleInvalid) =>
+                        {
                             tried.insert(back)
                         }
                         joined => return joined.inspect(|()| self.context().metrics().seats_found_again.inc()),
