@@ -157,6 +157,13 @@ impl Schedule {
         entry.backoff.retry_ms = now_ms + shortened(entry, wait_ms);
     }
 
+    /// Returns the time-out of one request. It is shorter for a short certificate, because a job that hangs delays the renewal. After a
+    /// failed order it is not, because the authority may only be slow.
+    pub(crate) fn answer_within_ms(&self, state: &State) -> u64 {
+        let entry = state.entry(&self.subject).filter(|entry| entry.backoff.errors == 0);
+        entry.map_or(MINUTE, |entry| shortened(entry, MINUTE).max(10 * SECOND))
+    }
+
     /// Ends our own back-off, because an operator may have mended its cause. Rate limits and the authority's wait still hold.
     pub(crate) fn urge(&self, state: &mut State) {
         let backoff = &mut state.entry_mut(&self.subject).backoff;

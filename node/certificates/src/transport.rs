@@ -27,7 +27,6 @@ use crate::failure::kind;
 
 /// The time limit for a connection, and again for its TLS handshake.
 const CONNECT_WITHIN: Duration = Duration::from_secs(8);
-const ANSWER_WITHIN: Duration = Duration::from_secs(60);
 /// The longest answer is a chain of a few certificates.
 const ANSWER_BYTES_MAX: usize = 256 << 10;
 
@@ -40,6 +39,7 @@ const ASK_AGAIN_S: u32 = 6 * 3_600;
 #[derive(Clone)]
 pub(crate) struct Transport {
     tls: TlsConnector,
+    answer_within: Duration,
     wait_ms: Arc<AtomicU64>,
 }
 
@@ -52,9 +52,10 @@ type Outgoing = Request<BodyWrapper<Bytes>>;
 
 impl Transport {
     /// Reads the trusted certificates, which blocks.
-    pub(crate) fn new(config: &AcmeSection) -> anyhow::Result<Self> {
+    pub(crate) fn new(config: &AcmeSection, answer_within: Duration) -> anyhow::Result<Self> {
         Ok(Self {
             tls: Arc::new(trust::client_config(config)?).into(),
+            answer_within,
             wait_ms: Arc::default(),
         })
     }
@@ -121,7 +122,7 @@ impl HttpClient for Transport {
         let transport = self.clone();
         Box::pin(async move {
             let (uri, is_get) = (request.uri().clone(), request.method() == Method::GET);
-            let answer = timeout(ANSWER_WITHIN, transport.send(request)).await;
+            let answer = timeout(transport.answer_within, transport.send(request)).await;
             let mut response = (answer.unwrap_or_else(|_| Err(anyhow!("it does not answer"))))
                 .with_context(|| format!("cannot reach the authority at {uri}"))
                 .map_err(|error| Error::Other(Box::new(Unanswered(error))))?;

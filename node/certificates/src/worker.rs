@@ -125,7 +125,8 @@ impl Worker {
 
     async fn attempt(&self, job: Job, claim: u64) -> Result<Outcome, Failure> {
         let config = self.context.config().tls.acme.clone();
-        let transport = spawn_blocking(move || Transport::new(&config))
+        let answer_within = Duration::from_millis(self.schedule.answer_within_ms(&self.vault.known()));
+        let transport = spawn_blocking(move || Transport::new(&config, answer_within))
             .await
             .unwrap_or_else(|error| Err(error.into()));
         let transport = transport.map_err(|error| Failure::new(format!("{error:#}")))?;

@@ -119,6 +119,24 @@ fn renewal_follows_the_authority_but_comes_before_the_alert() {
 }
 
 #[test]
+fn a_request_has_a_minute_unless_the_certificate_is_short_and_no_order_has_failed() {
+    let node = node("a", &["x"]);
+    assert_eq!(node.answer_within_ms(&State::default()), MINUTE);
+    for (lifetime_ms, within_ms) in [(6 * DAY, MINUTE), (10 * MINUTE, 20 * SECOND), (MINUTE, 10 * SECOND)] {
+        let mut state = State::default();
+        node.finish(&mut state, Job::Order(Method::Http), &issued(START, lifetime_ms), START);
+        assert_eq!(node.answer_within_ms(&state), within_ms);
+        node.finish(
+            &mut state,
+            Job::Order(Method::Http),
+            &Outcome::Failed(Failure::default()),
+            START,
+        );
+        assert_eq!(node.answer_within_ms(&state), MINUTE);
+    }
+}
+
+#[test]
 fn a_clock_that_was_a_year_ahead_delays_nothing() {
     let (node, mut state) = (node("a", &["x"]), State::default());
     let job = node.begin(&mut state, 0, START + 365 * DAY).unwrap();

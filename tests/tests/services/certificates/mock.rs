@@ -34,6 +34,10 @@ pub(super) struct Books {
     pub(super) is_slow: bool,
     /// The `Retry-After` with which it refuses orders.
     pub(super) limited: Option<&'static str>,
+    /// How long its certificates last, if not 90 days.
+    pub(super) lifetime: Option<Duration>,
+    /// Whether it takes requests for renewal information and never answers them.
+    pub(super) advice_hangs: bool,
 }
 
 struct Order {
@@ -53,7 +57,15 @@ impl Mock {
         }));
         let mock = Self(Arc::clone(&books));
         let answer = move |uri: Uri, body: String| {
-            std::future::ready(([("replay-nonce", "n")], books.lock().unwrap().answer(uri.path(), &body)))
+            let mut books = books.lock().unwrap();
+            let hangs = books.advice_hangs && uri.path().starts_with("/renewal");
+            let answer = books.answer(uri.path(), &body);
+            async move {
+                if hangs {
+                    std::future::pending::<()>().await;
+                }
+                ([("replay-nonce", "n")], answer)
+            }
         };
         tokio::spawn(axum::serve(listener, axum::Router::new().fallback(answer)).into_future());
         mock
@@ -108,7 +120,8 @@ impl Books {
             }
             "finalize" => {
                 self.issued += 1;
-                self.orders[at].chain = Some(issue(&self.orders[at].asked, &bytes(&payload["csr"])));
+                let lifetime = self.lifetime.unwrap_or(Duration::from_secs(90 * 86_400));
+                self.orders[at].chain = Some(issue(&self.orders[at].asked, &bytes(&payload["csr"]), lifetime));
                 self.order(at)
             }
             "order" => self.order(at),
@@ -175,16 +188,14 @@ fn bytes(text: &Value) -> Vec<u8> {
         .unwrap()
 }
 
-/// Issues a certificate for 90 days.
-fn issue(asked: &Value, request: &[u8]) -> String {
+fn issue(asked: &Value, request: &[u8], lifetime: Duration) -> String {
     let names = asked["identifiers"]
         .as_array()
         .unwrap()
         .iter()
         .map(|identifier| identifier["value"].as_str().unwrap().to_owned());
     let mut params = CertificateParams::new(names.collect::<Vec<_>>()).unwrap();
-    params.not_after =
-        rcgen::date_time_ymd(1970, 1, 1) + UNIX_EPOCH.elapsed().unwrap() + Duration::from_secs(90 * 86_400);
+    params.not_after = rcgen::date_time_ymd(1970, 1, 1) + UNIX_EPOCH.elapsed().unwrap() + lifetime;
     params.use_authority_key_identifier_extension = true;
     // The key is the request's only bit string of 66 bytes.
     let point = request

@@ -1,8 +1,8 @@
 //! Renewal information, profiles, rate limits, secrets and crashes.
 
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
-use rookery_tests::harness::{NodeProcess, SqlConnection, eventually};
+use rookery_tests::harness::{NodeProcess, SqlConnection, eventually, until_within};
 use serde_json::json;
 
 use super::handshake::{next_shown, shown};
@@ -49,6 +49,17 @@ async fn three_nodes_renew_once_when_the_authority_asks_for_it() {
     assert_eq!((books.accounts, books.issued, counted), (1, 2, 2.0));
     assert_eq!(books.asked[0], json!({"identifiers": [{"type": "dns", "value": NAME}]}));
     assert!(books.asked.last().unwrap()["replaces"].is_string());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_short_certificate_is_renewed_though_the_request_for_advice_hangs() {
+    let (mock, dir) = (Mock::start().await, tempfile::tempdir().unwrap());
+    mock.books().lifetime = Some(Duration::from_secs(12));
+    mock.books().advice_hangs = true;
+    let node = start(&lone("node", dir.path(), mock.settings())).await;
+    let is_renewed = async || (mock.books().issued > 1).then_some(());
+    until_within(Duration::from_secs(45), "it is renewed", is_renewed).await;
+    assert!(node.log().contains("the authority does not say when to renew"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
