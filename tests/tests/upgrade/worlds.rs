@@ -38,6 +38,8 @@ async fn a_player_who_has_entered_through_the_released_node_keeps_their_one_seat
             .ok()
     });
     let town = town.await["match"].as_str().unwrap().to_owned();
+    // With both zones on one node the leader moves the cave, and on the released node a join asks for no place.
+    move_to(&cluster, "w/town", 0).await;
     move_to(&cluster, "w/cave", 1).await;
     assert_eq!(second.join("w/cave").await.unwrap_err().code, "match.too_many");
     assert_eq!(
