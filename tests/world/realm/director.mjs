@@ -20,6 +20,8 @@ const ASK_MS = 5000;
 const RECOVERY_MS = 15_000;
 /** Only this fault makes three nodes go back in time, so every seed has it. */
 const WORST = "kill all";
+/** What the bots get done between two faults is left to chance, so a run may need more faults than were ordered. */
+const EXTRA_FAULTS_MAX = 12;
 
 export class Director {
   /** @type {string[]} */
@@ -42,10 +44,13 @@ export class Director {
     this.undone = new Set(["upgrade", "end", "trap", ...(cluster.nodes.length > 1 ? ["move"] : [])]);
   }
 
-  /** @type {(random: Random, count: number) => Promise<void>} When it returns, all nodes have started and the database is there. */
-  async play(random, count) {
+  /**
+   * When it returns, all nodes have started and the database is there.
+   * @type {(random: Random, count: number, hasEnoughCases: () => Promise<boolean>) => Promise<void>}
+   */
+  async play(random, count, hasEnoughCases) {
     let isOver = false;
-    const faults = this.#breakThings(random.fork("faults"), count).finally(() => {
+    const faults = this.#breakThings(random.fork("faults"), count, hasEnoughCases).finally(() => {
       isOver = true;
     });
     const lulling = this.undone.has("sleep") && lull(this.cluster, random.fork("sleep"), () => isOver);
@@ -53,8 +58,8 @@ export class Director {
     this.sleeps = (await lulling) || 0;
   }
 
-  /** @type {(random: Random, count: number) => Promise<void>} */
-  async #breakThings(random, count) {
+  /** @type {(random: Random, count: number, hasEnoughCases: () => Promise<boolean>) => Promise<void>} */
+  async #breakThings(random, count, hasEnoughCases) {
     const { nodes } = this.cluster;
     const whom = nodes.length > 1 ? ["one", "all"] : ["all"];
     const kinds = [
@@ -64,8 +69,11 @@ export class Director {
     ];
     const drawn = [];
     while (drawn.length < count) drawn.push(...random.shuffled(kinds));
-    for (const [at, kind] of random.shuffled([WORST, ...drawn.slice(1, count)]).entries()) {
+    const ordered = random.shuffled([WORST, ...drawn.slice(1, count)]);
+    for (let at = 0; at < count + EXTRA_FAULTS_MAX; at++) {
       if (at > 0) await this.#recovery();
+      if (at >= count && (await hasEnoughCases())) return;
+      const kind = ordered[at] ?? random.pick(kinds);
       await sleep(random.between(...REST_MS));
       const [how, who] = kind.split(" ");
       const victims = who === "one" ? [random.pick(nodes)] : nodes;

@@ -41,7 +41,7 @@ export function judge(run) {
   return [...countThings(run.books, run.gift), ...seats(run), ...effort(run)].map(([check, text]) => ({ check, text }));
 }
 
-/** @param {Run} run */
+/** @param {Pick<Run, "books" | "samples">} run */
 export function activity({ books: { zones, deals }, samples }) {
   const total = (/** @type {(books: ZoneBooks) => number} */ of) => sum(zones.map(({ books }) => (books ? of(books) : 0)));
   const purchases = deals.filter(({ amount }) => amount < 0).length;
@@ -114,13 +114,18 @@ function* seats({ books, twoSeats, hasRecovered, between, crashes }) {
   for (const text of crashes) yield ["crash", text];
 }
 
-/** @type {(run: Run) => Generator<[string, string]>} No check may pass for lack of cases. */
-function* effort(run) {
+/** @type {(run: Pick<Run, "bots" | "books" | "samples">) => Generator<[string, string]>} No check may pass for lack of cases. */
+export function* missingCases(run) {
   /** @type {Record<string, number>} */
   const done = activity(run);
   const shares = Object.entries(SHARES_MIN).map(([what, share]) => /** @type {const} */ ([what, Math.ceil(share * run.bots)]));
   for (const [what, least] of [...shares, ...Object.entries(COUNTS_MIN)])
     if (done[what] < least) yield ["run", `${done[what]} ${what} are fewer than ${least}`];
+}
+
+/** @type {(run: Run) => Generator<[string, string]>} */
+function* effort(run) {
+  yield* missingCases(run);
   for (const kind of run.undone) yield ["run", `the operator could not ${kind} a zone`];
 }
 

@@ -7,7 +7,7 @@ import { readBooks } from "./books.mjs";
 import { Bot } from "./bot.mjs";
 import { Director } from "./director.mjs";
 import { NAME, RULES } from "./game.mjs";
-import { ARRIVAL_MS, countThings } from "./judge.mjs";
+import { ARRIVAL_MS, countThings, missingCases } from "./judge.mjs";
 import { openCluster, openStore } from "./stage.mjs";
 import { Watch } from "./watch.mjs";
 
@@ -51,7 +51,15 @@ export async function playSeed(seed, setup, site, { client, game, options }) {
   // Without the key a failed `leave` leaves its hero behind, which would double items without any crash.
   if (options["without-consistent"]) director.undone.delete("trap");
   if (options.sleep) director.undone.add("sleep");
-  await director.play(random, options.faults);
+  let readings = 0;
+  const read = () => readBooks(first, store, ++readings);
+  // A world that cannot be read gets no more faults, and is judged below.
+  const hasEnoughCases = () =>
+    read().then(
+      (books) => [...missingCases({ bots: bots.length, books, samples: watch.samples })].length === 0,
+      () => true,
+    );
+  await director.play(random, options.faults, hasEnoughCases);
   crowd.mood = "still";
   const sinceMs = performance.now();
   const hasRecovered = await within(RECOVERY_MS, async () => watch.isWhole && watch.atMs > sinceMs && (await cluster.isSettled()));
@@ -65,8 +73,8 @@ export async function playSeed(seed, setup, site, { client, game, options }) {
   let count = 0;
   do {
     await sleep(1000);
-    books = await readBooks(first, store, ++count);
-  } while (count < READINGS_MAX && [...countThings(books, gift)].length > 0);
+    books = await read();
+  } while (++count < READINGS_MAX && [...countThings(books, gift)].length > 0);
 
   const { story, undone, sleeps } = director;
   const crashes = cluster.nodes.flatMap(({ crashes }) => crashes);
