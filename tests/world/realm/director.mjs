@@ -70,9 +70,10 @@ export class Director {
     const drawn = [];
     while (drawn.length < count) drawn.push(...random.shuffled(kinds));
     const ordered = random.shuffled([WORST, ...drawn.slice(1, count)]);
-    for (let at = 0; at < count + EXTRA_FAULTS_MAX; at++) {
-      if (at > 0) await this.#recovery();
-      if (at >= count && (await hasEnoughCases())) return;
+    for (let at = 0, isLast = false; !isLast && at < count + EXTRA_FAULTS_MAX; at++) {
+      const hasRecovered = at === 0 || (await this.#recovery());
+      // This is decided before the fault, because playing on after the last one could rescue a stranded player.
+      isLast = at >= count - 1 && (!hasRecovered || (await hasEnoughCases()));
       const kind = ordered[at] ?? random.pick(kinds);
       await sleep(random.between(...REST_MS));
       const [how, who] = kind.split(" ");

@@ -53,11 +53,14 @@ export async function playSeed(seed, setup, site, { client, game, options }) {
   if (options.sleep) director.undone.add("sleep");
   let readings = 0;
   const read = () => readBooks(first, store, ++readings);
-  // A world that cannot be read gets no more faults, and is judged below.
+  // A world that cannot be read gets no extra faults, and is judged below.
   const hasEnoughCases = () =>
     read().then(
       (books) => [...missingCases({ bots: bots.length, books, samples: watch.samples })].length === 0,
-      () => true,
+      (error) => {
+        tell(`the books cannot be read: ${error.message}`);
+        return true;
+      },
     );
   await director.play(random, options.faults, hasEnoughCases);
   crowd.mood = "still";

@@ -69,7 +69,7 @@ const rows = options.only.map((/** @type {string} */ setup) => {
 });
 const text = `${table(["setup", "seeds", ...DONE, "doubled", "lost", "seeds with a violation"], rows)}
 
-Size: ${options.bots} bots, and ${options.faults} faults of nodes or the database in each seed.
+Size: ${options.bots} bots, and at least ${options.faults} faults of nodes or the database in each seed.
 ${machine()}`;
 console.log(text);
 if (options.write) writePage("chaos.md", "realm", text);
