@@ -46,6 +46,15 @@ async fn a_player_who_has_entered_through_the_released_node_keeps_their_one_seat
         second.ask("world.enter", json!({"world": "w"})).await.unwrap()["match"],
         town
     );
+    // Her zone is found right after a move too.
+    for node in [1, 0, 1, 0] {
+        move_to(&cluster, "w/town", node).await;
+        let code = until("the world is online", async || {
+            let entered = second.ask("world.enter", json!({"world": "w", "zone": "cave"})).await;
+            Some(entered.unwrap_err().code).filter(|code| code != "world.not_online")
+        });
+        assert_eq!(code.await, "match.too_many");
+    }
 
     cluster.node_mut(0).terminate();
     cluster.node_mut(0).exited(std::time::Duration::from_secs(30)).await;
