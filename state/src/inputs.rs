@@ -10,6 +10,7 @@
 
 mod codes;
 mod declared;
+mod fit;
 mod json;
 mod packer;
 mod unpacker;

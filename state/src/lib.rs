@@ -14,6 +14,7 @@
 #![deny(clippy::disallowed_methods)]
 
 mod bits;
+pub mod fit;
 pub mod inputs;
 mod mirror;
 mod pace;

@@ -84,6 +84,8 @@ pub struct TableSchema {
     pub fields: Vec<Field>,
     pub rule: Rule,
     pub history_ms: u32,
+    /// The table is a map whose keys are the members of a set.
+    pub is_set: bool,
     /// Every seat sees every row.
     pub is_public: bool,
     /// False for the viewers and their groups, which clients never get.

@@ -2,6 +2,7 @@
 
 mod state {
     pub(crate) mod faults;
+    mod fit;
     pub(crate) mod golden;
     pub(crate) mod inputs;
     pub(crate) mod past;

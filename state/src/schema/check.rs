@@ -84,6 +84,8 @@ fn resolve(name: String, table: DeclaredTable, earlier: &[TableSchema]) -> Resul
         is_top_map || (table.history == 0 && !matches!(table.see, Some(DeclaredRule::Near(_)))),
         "`near` and `history` are for maps that are in no other map or list"
     );
+    let is_set = table.key.is_of_map()
+        && matches!(&table.fields[..], [field] if field.path.is_empty() && field.kind == "bool" && field.values == ["set"]);
     let mut layout = Layout::default();
     let fields = table.fields.into_iter().map(|field| {
         let path = field.path.join(".");
@@ -109,6 +111,7 @@ fn resolve(name: String, table: DeclaredTable, earlier: &[TableSchema]) -> Resul
             Some(DeclaredRule::Near(near)) => Rule::Near(near),
         },
         history_ms: table.history,
+        is_set,
         layout,
     })
 }
