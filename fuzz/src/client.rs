@@ -144,7 +144,7 @@ fn check(envelope: &Envelope, frame: &Bytes) {
         | Request::MatchDetach { .. } => true,
         Request::Queue(_) | Request::Party(_) | Request::Channel(_) => true,
         Request::Presence(_) | Request::Storage(_) | Request::World(_) => true,
-        Request::Counter(_) | Request::Leaderboard(_) | Request::Relation(_) => true,
+        Request::Counter(_) | Request::Leaderboard(_) | Request::Relation(_) | Request::Module(_) => true,
         Request::MatchAbort { .. } | Request::Notification(_) | Request::Player(_) | Request::Region(_) => true,
         Request::Watch(_) | Request::Replay(_) => true,
     };

@@ -25,6 +25,15 @@ pub fn start_again() -> io::Error {
     system::start_again()
 }
 
+/// Prepares a further process of this program. On Linux it is the same program even after its file was replaced.
+pub fn this_program() -> io::Result<Command> {
+    let running = std::path::Path::new("/proc/self/exe");
+    Ok(match cfg!(target_os = "linux") && running.exists() {
+        true => Command::new(running),
+        false => Command::new(std::env::current_exe()?),
+    })
+}
+
 /// Opens a URL in the user's browser, if there is a desktop. It does not wait, and the browser outlives this process.
 pub fn open_in_browser(url: &str) {
     let url = url.to_owned();

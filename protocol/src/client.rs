@@ -12,6 +12,7 @@ mod json_text;
 mod leaderboard;
 mod matches;
 mod message;
+mod module;
 mod msgpack;
 mod notification;
 mod payload;
@@ -39,6 +40,7 @@ pub use matches::{
     Departure, JoinRole, LastCommits, LeaveReason, ListedMatch, MatchJoined, OwnMatch, PlayerInfo, Role, Settlement,
 };
 pub use message::ServerMessage;
+pub use module::{ListedModule, ModuleMessage, ModuleRequest};
 pub use notification::{Notification, NotificationMessage, NotificationPage, NotificationRequest};
 pub use payload::{Encoding, Payload, PayloadCodec, PayloadOut};
 pub use player::{CurrentSeat, FoundPlayer, PlayerMessage, PlayerRequest, ReservedSeat, WaitingTicket};

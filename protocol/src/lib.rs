@@ -6,6 +6,7 @@
 pub mod client;
 pub mod error;
 pub mod id;
+pub mod mods;
 pub mod output;
 pub mod peer;
 #[cfg(feature = "schema")]

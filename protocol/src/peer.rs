@@ -501,6 +501,10 @@ pub enum PeerRequest {
     WhoIs { name: String },
     /// Which modules the receiver has compiled.
     Compiled,
+    /// What the receiver knows of a modder. The lines of the log are those after this time; none without it.
+    Modder { name: String, after_us: Option<u64> },
+    /// How many players are connected to the receiver's matches of each mod.
+    ModPlayers,
     /// The sender cannot renew its lease, and asks a witness to vouch for it. `renewal` is the number of its last one.
     Vouch { life: NodeLife, renewal: u64 },
     /// How far the writes of this life of the receiver have got, and if wanted, which primary it reaches now.
@@ -667,6 +671,8 @@ pub enum PeerAnswer {
     Seats(seats::SeatSurvey),
     LastView(Box<last_view::LastView>),
     Compiled(Vec<Digest>),
+    Modder(Box<crate::mods::ModderReport>),
+    ModPlayers(Vec<(String, u32)>),
     Position(Box<lineage::Position>),
     /// The recording is ready under this number.
     Recorded {

@@ -185,6 +185,25 @@ impl Committed {
 }
 
 impl Op {
+    /// The owner of the value, counter or score that it writes.
+    pub fn owner(&self) -> Option<String> {
+        match self {
+            Self::Value(change) => Some(change.key.owner_text()),
+            Self::Add(add) => add.owner.clone(),
+            Self::Submit(submit) => Some(submit.owner.clone()),
+            Self::Relate(_) | Self::Notify(_) | Self::Enqueue(_) => None,
+        }
+    }
+
+    /// The players whom it concerns.
+    pub fn players(&self) -> Vec<PlayerId> {
+        match self {
+            Self::Relate(relate) => relate.players().collect(),
+            Self::Notify(notify) => vec![notify.player],
+            _ => Vec::from_iter(self.owner().and_then(|owner| owner.parse().ok())),
+        }
+    }
+
     /// Reads the operations of a commit in this namespace.
     ///
     /// # Errors
@@ -263,12 +282,7 @@ impl Commit {
 
     /// The owners of the values, counters and scores that it writes, and its player.
     pub fn owners(&self) -> impl Iterator<Item = String> {
-        let owners = self.ops.iter().filter_map(|op| match op {
-            Op::Value(change) => Some(change.key.owner_text()),
-            Op::Add(add) => add.owner.clone(),
-            Op::Submit(submit) => Some(submit.owner.clone()),
-            Op::Relate(_) | Op::Notify(_) | Op::Enqueue(_) => None,
-        });
+        let owners = self.ops.iter().filter_map(Op::owner);
         owners.chain(self.player.map(|player| player.to_string()))
     }
 

@@ -50,14 +50,24 @@ impl JobTarget {
         }
     }
 
-    /// The lane of a module's jobs for this target. Jobs wait only for those of their own lane.
+    /// The lane of a module's jobs for this target. Jobs wait only for those of their own lane. All jobs of a modder share one.
     pub fn lane(&self, module: &str) -> String {
+        if let Some(modder) = rookery_protocol::mods::modder_of(module) {
+            return modder_lane(modder);
+        }
         match self {
             Self::Function { name } => format!("function/{module}/{name}"),
             Self::Webhook { endpoint, .. } => webhook_lane(endpoint),
             Self::Signal { .. } => format!("signal/{module}"),
         }
     }
+}
+
+/// The beginning of the lanes of modders.
+pub const MODDER_LANES: &str = "mod/";
+
+pub fn modder_lane(modder: &str) -> String {
+    format!("{MODDER_LANES}{modder}")
 }
 
 /// The lane of an endpoint's webhooks.

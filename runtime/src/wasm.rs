@@ -11,6 +11,7 @@ pub mod cache;
 pub mod check;
 pub mod cpu_time;
 pub mod engine;
+pub mod envelope;
 pub mod function;
 pub mod give_way;
 pub mod host;

@@ -15,12 +15,13 @@ use layers::graph::Graph;
 use toml::Table;
 
 /// The crates below `node/`, from the ground up. Cargo refuses a circle; this order also refuses a first step towards one.
-const LAYERS: [&str; 22] = [
+const LAYERS: [&str; 23] = [
     "boxed",
     "config",
     "base",
     "database",
     "store",
+    "mods",
     "cluster",
     "executor",
     "hosting",
@@ -41,9 +42,10 @@ const LAYERS: [&str; 22] = [
 ];
 
 /// The layers whose public async functions are `#[boxed]`. The executor and the gateway are on the path of a message.
-const BOXED: [&str; 13] = [
+const BOXED: [&str; 14] = [
     "database",
     "store",
+    "mods",
     "cluster",
     "hosting",
     "auth",

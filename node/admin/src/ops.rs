@@ -19,6 +19,7 @@ pub mod insight;
 pub mod jobs;
 pub mod leaderboards;
 mod matches;
+pub mod mods;
 pub mod modules;
 mod openapi;
 mod operations;
@@ -51,12 +52,8 @@ pub use self::operations::Operations;
 
 /// The routes of the operators' listener. `token` is `ops.token`.
 pub fn router<O: Operations>(operations: Arc<O>, metrics: Arc<Metrics>, token: Option<&str>) -> Router {
-    let guard = Guard {
-        access: Access::new(token, operations.tokens().cloned()),
-        audit: operations.audit().cloned(),
-        metrics: Arc::clone(&metrics),
-    };
-    guard
+    let access = Access::new(token, operations.tokens().cloned());
+    Guard::new(access, operations.audit().cloned(), Arc::clone(&metrics))
         .protect(declared(metrics))
         .with_state(operations)
         .merge(crate::pages::console::routes(token.is_some()))
@@ -72,6 +69,8 @@ fn declared<O: Operations>(metrics: Arc<Metrics>) -> api::Api<O> {
         .merge(state::api())
         .merge(timeline::api())
         .merge(modules::api())
+        .merge(mods::api())
+        .merge(mods::own::api())
         .merge(releases::api())
         .merge(functions::api())
         .merge(counters::api())

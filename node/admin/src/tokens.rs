@@ -10,6 +10,8 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use ring::digest;
 use rookery_boxed::boxed;
+use rookery_mods::Mods;
+pub use rookery_mods::TOKEN_PREFIX;
 use rookery_store::{OPERATORS_MAX, OperatorRow, Sign, Store, StoreError};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
@@ -61,6 +63,8 @@ struct Known {
 /// The named tokens that this node knows. [`Tokens::run`] keeps them current.
 pub struct Tokens {
     store: Store,
+    /// It has the tokens of modders, which are stored apart.
+    mods: Option<Arc<Mods>>,
     known: watch::Sender<Known>,
     wanted: Notify,
 }
@@ -68,8 +72,13 @@ pub struct Tokens {
 #[boxed]
 impl Tokens {
     pub fn new(store: Store) -> Arc<Self> {
+        Self::with_mods(store, None)
+    }
+
+    pub fn with_mods(store: Store, mods: Option<Arc<Mods>>) -> Arc<Self> {
         Arc::new(Self {
             store,
+            mods,
             known: watch::Sender::default(),
             wanted: Notify::new(),
         })
@@ -131,7 +140,42 @@ impl Tokens {
 
     /// Finds the holder of a token. One that was just made through another node is found too.
     pub(crate) async fn holder(&self, token: &str) -> Result<Holder, NoHolder> {
-        self.holder_of(&[hash(token), release_hash(token)]).await
+        match token.starts_with(TOKEN_PREFIX) {
+            true => self.modder_of(token).await,
+            false => self.holder_of(&[hash(token), release_hash(token)]).await,
+        }
+    }
+
+    pub(crate) fn mods(&self) -> Option<&Arc<Mods>> {
+        self.mods.as_ref()
+    }
+
+    /// Whether the copy has this token of a modder.
+    pub(crate) fn has_mod_token(&self, token: &str) -> bool {
+        self.mods
+            .as_ref()
+            .is_some_and(|mods| mods.holder(&hash(token)).is_some())
+    }
+
+    /// Finds the holder of a token of the class `mod`. Any other token is unknown here.
+    pub(crate) async fn modder_of(&self, token: &str) -> Result<Holder, NoHolder> {
+        let (mods, hash) = (self.mods.as_ref().ok_or(NoHolder::Unknown)?, hash(token));
+        if mods.holder(&hash).is_none() || mods.is_stale() {
+            let _ = timeout(WAIT_MAX, mods.catch_up()).await;
+        }
+        // A stranger's token does not even read while it may have been revoked.
+        if mods.is_stale() {
+            return Err(NoHolder::Unchecked);
+        }
+        let row = mods.holder(&hash).ok_or(NoHolder::Unknown)?.row();
+        if row.expires_at.is_some_and(|at| at <= unix_ms()) {
+            return Err(NoHolder::Expired);
+        }
+        Ok(Holder {
+            name: row.name.into(),
+            classes: BTreeSet::from([Class::Mod]),
+            expires_at: row.expires_at,
+        })
     }
 
     /// Finds the holder of a token of the class `release`. Any other token is unknown here.
@@ -178,8 +222,8 @@ impl Tokens {
 }
 
 /// Draws a new token.
-pub(crate) fn draw() -> String {
-    format!("{PREFIX}{}", hex(&rand::random::<[u8; 32]>()))
+pub(crate) fn draw(prefix: &str) -> String {
+    format!("{prefix}{}", hex(&rand::random::<[u8; 32]>()))
 }
 
 /// The form in which a token is stored. With 256 random bits it needs neither a salt nor a slow hash.

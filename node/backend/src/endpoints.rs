@@ -76,6 +76,8 @@ pub(crate) struct Webhook<'a> {
     /// The webhook's id, which is the same in every attempt to send it.
     pub(crate) id: &'a str,
     pub(crate) module: &'a str,
+    /// The server has made it, even if it tells of a module's match.
+    pub(crate) is_of_server: bool,
     pub(crate) endpoint: &'a str,
     pub(crate) event: &'a str,
     pub(crate) path: Option<&'a str>,
@@ -197,6 +199,9 @@ impl Endpoints {
         if let Ok(id) = id.parse() {
             headers.entry("idempotency-key").or_insert(id);
         }
+        if let Ok(module) = module.parse() {
+            headers.insert("rookery-module", module);
+        }
         if asked.json.is_some() {
             headers.entry(CONTENT_TYPE).or_insert(JSON);
         }
@@ -229,7 +234,11 @@ impl Endpoints {
         let Webhook { id, event, data, .. } = webhook;
         let endpoint = self.find(webhook.endpoint, webhook.module)?;
         let at = humantime::format_rfc3339_millis(SystemTime::UNIX_EPOCH + Duration::from_millis(webhook.at_ms));
-        let body = format!(r#"{{"type":{},"timestamp":"{at}","data":{data}}}"#, json!(event));
+        let module = json!((!webhook.is_of_server).then_some(webhook.module));
+        let body = format!(
+            r#"{{"type":{},"timestamp":"{at}","module":{module},"data":{data}}}"#,
+            json!(event)
+        );
         let now = SystemTime::UNIX_EPOCH
             .elapsed()
             .unwrap_or_default()

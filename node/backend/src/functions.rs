@@ -13,6 +13,7 @@ pub(crate) mod calls;
 mod handing_over;
 mod loaded;
 mod locking;
+mod of_mods;
 pub(crate) mod opening;
 mod run;
 mod turns;
@@ -23,12 +24,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rookery_base::metrics::CallOutcome;
-use rookery_base::share::{Backlog, Lane, Queued, in_lane};
+use rookery_base::share::{Backlog, Lane, Payer, Queued, in_lane};
 use rookery_boxed::boxed;
 use rookery_cluster::retry;
 use rookery_hosting::commits::count;
 use rookery_protocol::SessionId;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::mods::modder_of;
 use rookery_rules::read_only;
 use rookery_store::{Commit, CommitKey, Committed, Seen};
 use tokio::sync::SemaphorePermit;
@@ -77,16 +79,25 @@ impl Backend {
         session: Option<SessionId>,
     ) -> impl Future<Output = (Result<Bytes, CallError>, Log)> + Send + use<> {
         let this = Arc::clone(self);
+        // A purchase in the game does not wait for a call of a mod.
+        let of_modder = modder_of(&call.module).unwrap_or_default();
         let turn = call
             .caller
             .takes_turns()
-            .map(|player| this.calls.turns.enter([format!("player/{player}")]));
+            .map(|player| this.calls.turns.enter([format!("player/{player}/{of_modder:.24}")]));
         async move {
             let (began, mut log) = (Instant::now(), Log::new());
             let lane = call.gate().map_or(Lane::Ordinary, |_| Lane::Gate);
-            let answer = match this.admit(&call) {
-                Ok(_waiting) => in_lane(lane, Box::pin(this.serve(&call, session, turn, &mut log))).await,
-                Err(error) => Err(error),
+            let serving = || Box::pin(this.serve(&call, session, turn, &mut log));
+            let answer = match this.running_mod(&call.module) {
+                Some(of) => match of.modder().calls.try_acquire() {
+                    Ok(_place) => Payer::default().run(serving()).await,
+                    Err(_) => Err(busy("too many calls of this modder's functions wait on this node")),
+                },
+                None => match this.admit(&call) {
+                    Ok(_waiting) => in_lane(lane, serving()).await,
+                    Err(error) => Err(error),
+                },
             };
             this.note_end(&call, began, &log, answer.as_ref().err());
             (answer, log)
@@ -125,7 +136,10 @@ impl Backend {
             // Only a published module can fail, so callers cannot invent labels.
             metrics.function_failures(call.module_name()).inc();
         }
-        call.write_log(log, error);
+        match self.context.mods().of(&call.module) {
+            Some(of) => of_mods::write_log(&of, call, log, error),
+            None => call.write_log(log, error),
+        }
     }
 
     async fn serve(
@@ -183,6 +197,9 @@ impl Backend {
             }
             let has_once = !commit.keys.is_empty();
             key.add_to(&mut commit);
+            if let Some(of) = &runs.of {
+                of_mods::admit(of, &commit).await?;
+            }
             let locked = conflicts.commit(&commit).await;
             match key.commit(&commit, locked).await? {
                 Committed::Applied(_) => return Ok(Outcome::Kept(receipt)),
@@ -196,7 +213,10 @@ impl Backend {
             if let Some(outcome) = self.hand_over(call, runs, key, deadline, log).await? {
                 return Ok(outcome);
             }
-            conflicts.note(commit);
+            // Only the game's calls lock rows: a node has one right to do so.
+            if runs.of.is_none() {
+                conflicts.note(commit);
+            }
             if turn.as_ref().is_none_or(|turn| turn.len() < contended.len()) {
                 conflicts.give_way();
                 drop(turn.take());

@@ -255,11 +255,14 @@ fn broken(module: &str, gate: &str, why: &dyn std::fmt::Display) -> Refusal {
     if let Some(refusal) = rookery_base::share::refusal() {
         return refusal;
     }
-    tracing::warn!(
-        module,
-        function = gate,
-        said = why.to_string(),
-        "a gate has no answer, and refuses"
-    );
+    // A mod's failure is in its modder's log.
+    if !rookery_protocol::mods::is_mod(module) {
+        tracing::warn!(
+            module,
+            function = gate,
+            said = why.to_string(),
+            "a gate has no answer, and refuses"
+        );
+    }
     Refusal::new(ErrorCode::Unavailable, format!("the game's gate {gate} has no answer"))
 }

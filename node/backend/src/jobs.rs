@@ -16,7 +16,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 use rookery_base::metrics::JobOutcome;
-use rookery_rules::jobs::{DOUBTED_ATTEMPTS, retry_wait_ms};
+use rookery_rules::jobs::{DOUBTED_ATTEMPTS, MODDER_LANES, retry_wait_ms};
 use rookery_store::{JobLane, JobReport, JobRow, JobTurn, JobVerdict};
 
 pub(crate) use self::backlog::Backlog;
@@ -27,6 +27,10 @@ const POLL_MS: u64 = 5_000;
 
 /// How many jobs of one function, or signals of one module, a node runs at a time.
 const AT_ONCE: u32 = 8;
+
+/// How many jobs of one modder a node runs at a time, and of all.
+const OF_MODDER_AT_ONCE: u32 = 2;
+const OF_MODS_AT_ONCE: u32 = 16;
 
 /// The most lanes that one turn claims from: each takes a statement.
 const LANES_A_TURN_MAX: usize = 16;
@@ -80,6 +84,10 @@ struct Runner {
     held: BTreeMap<String, Held>,
 }
 
+fn is_of_modder(lane: &str) -> bool {
+    lane.starts_with(MODDER_LANES)
+}
+
 impl Rules {
     /// The wait after so many attempts have failed, before jitter. None if the job has failed for good.
     fn wait_ms(&self, attempts: u32) -> Option<u64> {
@@ -104,14 +112,37 @@ impl Runner {
         for held in self.held.values().filter(|held| held.verdict == JobVerdict::Running) {
             *running.entry(&held.lane).or_default() += 1;
         }
+        let of_mods: u32 = running
+            .iter()
+            .filter(|(lane, _)| is_of_modder(lane))
+            .map(|(_, count)| count)
+            .sum();
+        let mut modders_left = OF_MODS_AT_ONCE.saturating_sub(of_mods) / OF_MODDER_AT_ONCE;
         let room = |lane: &JobLane| {
-            let at_once = self.rules.at_once.get(&lane.name).copied().unwrap_or(AT_ONCE);
+            let usual = match is_of_modder(&lane.name) {
+                true => OF_MODDER_AT_ONCE * u32::from(of_mods + OF_MODDER_AT_ONCE <= OF_MODS_AT_ONCE),
+                false => AT_ONCE,
+            };
+            let at_once = self.rules.at_once.get(&lane.name).copied().unwrap_or(usual);
             at_once.saturating_sub(running.get(lane.name.as_str()).copied().unwrap_or_default())
         };
         let mut open: Vec<&JobLane> = lanes.iter().filter(|lane| room(lane) > 0).collect();
-        // Those with the fewest running jobs come first, so that lanes with a backlog cannot fill every turn.
-        open.sort_by_key(|lane| (running.get(lane.name.as_str()), lane.due_in_ms));
+        // The game's come first, and then those with the fewest running jobs, so that lanes with a backlog cannot fill every turn.
+        open.sort_by_key(|lane| {
+            (
+                is_of_modder(&lane.name),
+                running.get(lane.name.as_str()),
+                lane.due_in_ms,
+            )
+        });
         let due = open.iter().filter(|lane| lane.due_in_ms <= 0).take(LANES_A_TURN_MAX);
+        let due = due.take_while(|lane| {
+            !is_of_modder(&lane.name)
+                || modders_left
+                    .checked_sub(1)
+                    .inspect(|left| modders_left = *left)
+                    .is_some()
+        });
         let wanted: Vec<_> = due.map(|lane| (lane.name.clone(), room(lane))).collect();
 
         let has_news = |(_, held): &(&String, &Held)| held.verdict != JobVerdict::Running || held.renew_at_ms <= now_ms;
@@ -183,7 +214,12 @@ impl Runner {
             Outcome::Doubted(error) | Outcome::Refused(error) => (error, None),
         };
         let Some(wait_ms) = wait_ms else {
-            held.verdict = JobVerdict::Failed { error };
+            // No operator looks after a mod's job. Its modder's log has the cause.
+            held.verdict = if is_of_modder(&held.lane) {
+                JobVerdict::Done
+            } else {
+                JobVerdict::Failed { error }
+            };
             return JobOutcome::Failed;
         };
         // Jobs that have failed together should not return together.

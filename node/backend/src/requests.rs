@@ -9,6 +9,8 @@ use std::sync::Arc;
 use rookery_boxed::boxed;
 
 use rookery_cluster::context::NodeContext;
+use rookery_config::Quota;
+use rookery_mods::Denied;
 use rookery_rules::requests::{self, COUNTERS_MAX, Read, json_of};
 pub use rookery_rules::requests::{Way, answer_json};
 use rookery_store::{Rejection, Scan, Seen, Store, StoreError, ValueKey, ValueRow, op};
@@ -63,8 +65,26 @@ impl Backend {
         due_ms: Option<u64>,
         seen: &mut Vec<Seen>,
     ) -> Result<String, Fault> {
-        let (namespace, store) = (self.context.config().namespace(module), self.context.store());
+        let namespace = self.context.config().namespace(module);
         let read = Read::parse(namespace, json, &mut op::player)?;
+        let Some(of) = self.context.mods().of(module) else {
+            return self.perform_read(namespace, read, due_ms, seen).await;
+        };
+        of.modder().charge(Quota::Operations, 1);
+        of.admit_read(&op::op_of(json)?, &read).await?;
+        let result = self.perform_read(namespace, read, due_ms, seen).await;
+        // A row of a page costs the database more than its bytes.
+        result.inspect(|json| of.charge_bytes(2 * json.len()))
+    }
+
+    async fn perform_read(
+        &self,
+        namespace: &str,
+        read: Read,
+        due_ms: Option<u64>,
+        seen: &mut Vec<Seen>,
+    ) -> Result<String, Fault> {
+        let store = self.context.store();
         Ok(match read {
             Read::Get(key) => requests::value(self.reads.values.read(key.clone()).await?, key, seen),
             Read::Scan(asked) => {
@@ -110,8 +130,20 @@ impl Backend {
     /// # Errors
     /// The guest is told.
     pub async fn act(&self, module: &str, id: &str, json: &str) -> Result<String, Rejection> {
-        match &*op::op_of(json)? {
-            "create_match" => self.create_match(module, json).await,
+        #[derive(serde::Deserialize)]
+        struct Addressed {
+            endpoint: String,
+        }
+        let (op, of) = (op::op_of(json)?, self.context.mods().of(module));
+        if let Some(of) = &of {
+            of.modder().charge(Quota::Operations, 1);
+            match &*op {
+                "http" => of.admit_endpoint(&op, &op::read::<Addressed>(json)?.endpoint)?,
+                _ => drop(of.allow(&op)?),
+            }
+        }
+        match &*op {
+            "create_match" => self.create_match(module, of, json).await,
             _ => self
                 .endpoints
                 .request(module, json, id)
@@ -124,6 +156,15 @@ impl Backend {
 impl From<Rejection> for Fault {
     fn from(rejection: Rejection) -> Self {
         Self::Rejected(rejection)
+    }
+}
+
+impl From<Denied> for Fault {
+    fn from(denied: Denied) -> Self {
+        match denied {
+            Denied::Rejected(rejection) => Self::Rejected(rejection),
+            Denied::Store(error) => Self::Store(error),
+        }
     }
 }
 

@@ -7,12 +7,15 @@
 
 // The driver sleeps.
 #[allow(clippy::disallowed_methods)]
+mod of_mods;
+#[allow(clippy::disallowed_methods)]
 mod task;
 #[cfg(test)]
 mod tests;
 
 use rookery_hosting::declared::{Calendar, Missed};
 
+pub use self::of_mods::follow_mods;
 pub use self::task::{Declaration, declarations, start};
 
 /// With `missed: "none"`, a due time is skipped when it is older than this.

@@ -7,6 +7,7 @@
 mod families;
 mod labels;
 mod mesh;
+mod modules;
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -19,7 +20,7 @@ use prometheus::{
     Counter, CounterVec, Encoder, Histogram, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry,
     TextEncoder,
 };
-use rookery_config::ProviderKind;
+use rookery_config::{ProviderKind, Quota};
 use rookery_gossip::DirectoryStats;
 use rookery_protocol::trap::TrapKind;
 use rookery_protocol::trouble::TroubleKind;
@@ -47,6 +48,8 @@ macro_rules! metrics {
             /// The description and type of every family, needed for those without samples.
             families: Vec<(Desc, &'static str)>,
             collect: Mutex<Vec<Collect>>,
+            /// The families with the label `module`.
+            of_modules: Vec<modules::Prune>,
             $($(#[$doc])* $vis $field: $type,)*
         }
 
@@ -59,6 +62,7 @@ macro_rules! metrics {
                     registry: families.registry,
                     families: families.described,
                     collect: Mutex::default(),
+                    of_modules: families.of_modules,
                     $($field,)*
                 })
             }
@@ -788,6 +792,16 @@ metrics! {
         "Notifications that were pushed to sessions here. An unread one is pushed to each new session.",
     );
 
+    pub modders: IntGauge = gauge("rookery_modders", "Modders of the whole cluster, with those who are suspended or have no token.");
+    pub mods_loaded: IntGauge = gauge("rookery_mods_loaded", "Versions of mods that this node has in memory, or is compiling.");
+    pub mod_refusals: IntCounter = counter("rookery_mod_refusals_total", "Requests of mods for something that they may not reach.");
+    mod_quotas_reached: IntCounterVec = counters_from(
+        "rookery_mod_quotas_reached_total",
+        "Times that a mod was refused or had to wait because its modder had reached a quota.",
+        "quota",
+        &Vec::from_iter(Quota::ALL.iter().map(|quota| quota.as_str())),
+    );
+
     ops_refused: IntCounterVec = counters_from(
         "rookery_ops_refused_total",
         "Requests to the operators' listener that were refused: for their token, its classes, their origin, or while the store is away.",
@@ -901,8 +915,13 @@ impl Metrics {
         &self.client_messages[1]
     }
 
+    pub fn mod_quota_reached(&self, quota: Quota) {
+        self.mod_quotas_reached.with_label_values(&[quota.as_str()]).inc();
+    }
+
     /// The metrics of one module's matches. The first call creates their series.
     pub fn module(&self, module: &str) -> ModuleMetrics {
+        let module = modules::label(module);
         for kind in TroubleKind::ALL {
             self.match_troubled(module, kind, 0);
         }
@@ -931,7 +950,7 @@ impl Metrics {
 
     pub fn match_troubled(&self, module: &str, kind: TroubleKind, count: u64) {
         self.match_trouble
-            .with_label_values(&[module, kind.as_str()])
+            .with_label_values(&[modules::label(module), kind.as_str()])
             .inc_by(count);
     }
 
@@ -1067,7 +1086,7 @@ impl Metrics {
 
     /// The failed calls of a published module's functions. The first call creates its series.
     pub fn function_failures(&self, module: &str) -> IntCounter {
-        self.function_failures.with_label_values(&[module])
+        self.function_failures.with_label_values(&[modules::label(module)])
     }
 
     /// Counts a request or webhook to an endpoint.

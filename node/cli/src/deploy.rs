@@ -1,5 +1,6 @@
 //! `rookery deploy`: ships a project as one release, returns to the release before, or lists them.
 
+mod of_modder;
 mod project;
 mod report;
 
@@ -14,6 +15,7 @@ use rookery_tools::deploy::{Interrupt, Server, printable};
 use rookery_tools::operator::{OpsOptions, pretty};
 use serde_json::{Value, json};
 
+pub(super) use self::of_modder::NotForThisToken;
 use self::project::Project;
 use super::matches::upgrade_to_release;
 use super::module::signing_key;
@@ -21,7 +23,8 @@ use super::module::signing_key;
 /// The options that only a new release has.
 const OF_A_BUILD: [&str; 6] = ["modules", "page", "no_page", "config", "sources", "dry_run"];
 
-/// Build a project, and ship its modules, its page and its queues to a server as one release.
+/// Build a project, and ship its modules, its page and its queues to a server as one release. With a modder's token, publish its
+/// modules as mods.
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Example:\n  rookery deploy --ops ana@play.example.net\n  rookery deploy --ops ana@play.example.net --rollback"
@@ -44,15 +47,18 @@ pub(super) struct Deploy {
     /// List the releases that the server keeps.
     #[arg(long, conflicts_with_all = OF_A_BUILD, conflicts_with_all = ["rollback", "upgrade"])]
     list: bool,
-    /// Remove an inactive release, so that its files are no longer served.
+    /// Remove an inactive release, so that its files are no longer served. With a modder's token, remove the mod of this name.
     #[arg(long, value_name = "N", conflicts_with_all = OF_A_BUILD, conflicts_with_all = ["rollback", "upgrade", "list"])]
-    remove: Option<u64>,
+    remove: Option<String>,
     #[command(flatten)]
     ops: OpsOptions,
 }
 
 impl Deploy {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        if self.ops.client()?.is_modder() {
+            return self.ship_mods();
+        }
         if self.list {
             let releases = self.connect()?.releases;
             say(if self.ops.json {
@@ -62,7 +68,10 @@ impl Deploy {
             });
             return Ok(ExitCode::SUCCESS);
         }
-        if let Some(number) = self.remove {
+        if let Some(number) = &self.remove {
+            let number: u64 = number
+                .parse()
+                .map_err(|_| NotForThisToken(format!("--remove takes the number of a release, not `{number}`")))?;
             let answer: Value = self.connect()?.client.delete(&format!("/v1/releases/{number}"))?;
             say(if self.ops.json {
                 pretty(&answer)

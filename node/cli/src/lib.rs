@@ -26,6 +26,7 @@ mod log_options;
 mod logs;
 mod matches;
 mod mesh;
+mod mods;
 mod module;
 mod new;
 mod node;
@@ -52,6 +53,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use rookery_base::log::LevelError;
 pub use rookery_component::build;
 use rookery_config::Faults;
+use rookery_hosting::modules::child;
 use rookery_tools::operator;
 
 pub use self::exit::EXIT_USAGE;
@@ -81,6 +83,7 @@ enum Command {
     Operator(operators::Operator),
     Audit(audit::Audit),
     Module(module::Module),
+    Mod(mods::Mod),
     Match(matches::Match),
     Records(records::Records),
     Function(functions::Function),
@@ -99,6 +102,11 @@ enum Command {
     Test(test::Test),
     Call(call::Call),
     Load(load::Load),
+    /// A node runs this to compile a mod.
+    #[command(name = child::COMMAND, hide = true)]
+    CompileMod {
+        order: String,
+    },
 }
 
 impl Command {
@@ -119,6 +127,7 @@ impl Command {
             Self::Operator(command) => command.run(),
             Self::Audit(command) => command.run(),
             Self::Module(command) => command.run(),
+            Self::Mod(command) => command.run(),
             Self::Match(command) => command.run(),
             Self::Records(command) => command.run(),
             Self::Function(command) => command.run(),
@@ -137,6 +146,7 @@ impl Command {
             Self::Test(command) => command.run(),
             Self::Call(command) => command.run(),
             Self::Load(command) => command.run(),
+            Self::CompileMod { order } => match child::serve(&order)? {},
         }
     }
 }
@@ -189,6 +199,7 @@ fn exit_code(error: &anyhow::Error) -> u8 {
         || error.is::<LevelError>()
         || error.is::<operator::BadUrl>()
         || error.is::<new::BadArgument>()
+        || error.is::<deploy::NotForThisToken>()
         || error.is::<state_types::NoLanguage>()
         || error.is::<call::BadStep>()
         || error.is::<call::BadUrl>()

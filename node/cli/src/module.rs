@@ -20,6 +20,7 @@ use serde_json::{Value, json};
 
 use self::rollback::Rollback;
 use super::compiling::{CompileOption, with_progress};
+use super::mods;
 use super::table::table;
 
 /// The maximum width of the list of nodes in a module's row.
@@ -157,6 +158,14 @@ impl Publish {
             (None, signature) => signature.map(|signature| signature.trim().to_owned()),
         };
         let client = self.ops.client()?;
+        if client.is_modder() {
+            let published = mods::publish(&client, &component, false)?;
+            say(match self.ops.json {
+                true => pretty(&published),
+                false => format!("{} {} {}", published.name, published.version, published.digest),
+            });
+            return Ok(ExitCode::SUCCESS);
+        }
         let published: Published = with_progress(&component, || client.publish(&component, signature.as_deref()))?;
         if let Some(warning) = &published.warning {
             eprintln!("warning: {warning}");
@@ -180,6 +189,9 @@ struct List {
 
 impl List {
     fn run(self) -> anyhow::Result<ExitCode> {
+        if self.ops.client()?.is_modder() {
+            return mods::list(&self.ops).map(|()| ExitCode::SUCCESS);
+        }
         let view: ModulesView = self.ops.client()?.get("/v1/modules")?;
         if self.ops.json {
             say(pretty(&view));
@@ -261,6 +273,13 @@ struct Remove {
 
 impl Remove {
     fn run(self) -> anyhow::Result<ExitCode> {
+        if self.ops.client()?.is_modder() {
+            anyhow::ensure!(
+                !self.module.contains('@'),
+                "a mod is removed with all its versions: give its name alone"
+            );
+            return mods::remove(&self.ops, &self.module, false).map(|()| ExitCode::SUCCESS);
+        }
         let query = if self.force { "?force=true" } else { "" };
         let path = format!("/v1/modules/{}{query}", segment(&self.module));
         let removed: Value = self.ops.client()?.delete(&path)?;

@@ -26,10 +26,10 @@ enum OperatorCommand {
     /// Make a token and print it. It is never shown again.
     #[command(after_help = "Example:\n  rookery operator add ana --class view,moderate --expires 90d > ana.token")]
     Add(Add),
-    /// List the tokens with their classes.
+    /// List the tokens with their classes. `rookery mod list` has the modders.
     #[command(after_help = "Example:\n  rookery operator list")]
     List(OpsOptions),
-    /// Revoke a token on all nodes.
+    /// Revoke a token on all nodes. A modder keeps their mods, and gets a new token with `add`.
     #[command(after_help = "Example:\n  rookery operator remove ana")]
     Remove(Remove),
 }
@@ -38,7 +38,8 @@ enum OperatorCommand {
 struct Add {
     /// The name of the person or program, which the audit log shows.
     name: String,
-    /// Its classes, with commas: view, moderate, deploy, erase. None includes another. Or release alone, for `rookery deploy`.
+    /// Its classes, with commas: view, moderate, deploy, erase. None includes another. Or release alone, for `rookery deploy`; or mod
+    /// alone, for a modder, whose mods are then called NAME.something.
     #[arg(
         long = "class",
         alias = "classes",

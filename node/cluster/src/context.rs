@@ -10,6 +10,7 @@ use rookery_base::metrics::Metrics;
 use rookery_base::share::Shares;
 use rookery_config::{Config, GameSettings, Service};
 use rookery_gossip::Cluster;
+use rookery_mods::Mods;
 use rookery_protocol::NodeLife;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_store::Store;
@@ -40,6 +41,7 @@ pub struct NodeContext {
     parts: ContextParts,
     started: Instant,
     shares: Arc<Shares>,
+    mods: Arc<Mods>,
     game_settings: watch::Sender<Arc<GameSettings>>,
     game_settings_source: OnceLock<Weak<dyn GameSettingsSource>>,
 }
@@ -48,6 +50,11 @@ impl NodeContext {
     pub fn new(parts: ContextParts) -> Self {
         Self {
             shares: Shares::new(&parts.config.limits, Arc::clone(&parts.metrics)),
+            mods: Mods::new(
+                Arc::clone(&parts.config),
+                parts.store.clone(),
+                Arc::clone(&parts.metrics),
+            ),
             game_settings: watch::Sender::new(Arc::new(GameSettings::of(&parts.config))),
             game_settings_source: OnceLock::new(),
             parts,
@@ -120,6 +127,11 @@ impl NodeContext {
     /// What each player may use of this node.
     pub fn shares(&self) -> &Arc<Shares> {
         &self.shares
+    }
+
+    /// The modders, and what their mods may do and use.
+    pub fn mods(&self) -> &Arc<Mods> {
+        &self.mods
     }
 
     /// Milliseconds since the node started. Monotonic.

@@ -11,6 +11,7 @@ pub mod host_port;
 pub mod key_pair;
 mod key_source;
 mod leftovers;
+mod mods;
 mod outside;
 mod postgres_hosts;
 mod providers;
@@ -46,6 +47,7 @@ pub use acme::{AcmeSection, Domain, HttpListen, is_authority_url};
 pub use faults::{Fault, Faults, Problem, Source};
 pub use game::{GameSettings, SettingChange, SplitSettings};
 pub use key_source::KeySource;
+pub use mods::{ModsSection, Quota, QuotasSection};
 pub use outside::{
     Endpoint, EndpointEvent, EndpointsSection, Headers, Hook, HookCheck, HooksSection, JobsSection, NODE_HEADERS,
     signing_key,
@@ -122,6 +124,7 @@ impl Config {
         outside::check(&config, &mut faults);
         config.reads.check(&mut faults);
         config.releases.check(&mut faults);
+        config.mods.check(&mut faults);
         providers::check(&config, &mut faults);
         leftovers.report(config.show(), config.ops.token.as_ref(), &mut faults);
         if faults.is_empty() {

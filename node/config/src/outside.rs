@@ -84,7 +84,7 @@ section! {
         answer_max: Size = Size::kib(64),
         /// Whether the host may have an address that is not public, such as one on loopback or in your own network.
         private: bool = false,
-        /// The modules that may use the endpoint, and whose matches it hears of. All when it is empty.
+        /// The modules that may use the endpoint, and whose matches it hears of. When it is empty, all of the game and no mod.
         modules: Vec<String> = Vec::new(),
         /// Webhooks that need no code: `match.ended`, for every match that has ended, failed or was lost, and `player.erased`.
         events: Vec<EndpointEvent> = Vec::new(),
@@ -184,7 +184,8 @@ impl Endpoint {
 
     /// Whether a module may use this endpoint.
     pub fn admits(&self, module: &str) -> bool {
-        self.modules.is_empty() || self.modules.iter().any(|admitted| admitted == module)
+        self.modules.is_empty() && !rookery_protocol::mods::is_mod(module)
+            || self.modules.iter().any(|admitted| admitted == module)
     }
 }
 

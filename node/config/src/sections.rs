@@ -11,6 +11,7 @@ use ipnet::IpNet;
 use rookery_protocol::NodeName;
 
 use super::acme::{AcmeSection, HttpListen};
+use super::mods::ModsSection;
 use super::outside::{EndpointsSection, HooksSection, JobsSection};
 use super::providers::ProvidersSection;
 use super::reads::ReadsSection;
@@ -38,6 +39,7 @@ section! {
         matches: MatchesSection = MatchesSection::default(),
         modules: ModulesSection = ModulesSection::default(),
         releases: ReleasesSection = ReleasesSection::default(),
+        mods: ModsSection = ModsSection::default(),
         backend: BackendSection = BackendSection::default(),
         queues: QueuesSection = QueuesSection::default(),
         worlds: WorldsSection = WorldsSection::default(),

@@ -192,6 +192,10 @@ pub const MIGRATIONS: &[Migration] = &[
         sql: migration!("0035_sleepers"),
         min_build: 10,
     },
+    Migration {
+        sql: migration!("0036_mods"),
+        min_build: 10,
+    },
 ];
 
 /// On PostgreSQL, nodes that start at the same time wait here for each other, for longer than a statement may usually

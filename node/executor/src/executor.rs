@@ -72,8 +72,13 @@ pub struct Executor {
 impl Executor {
     /// A handle to this many threads and the slow ones, which [`Executor::start`] starts. Commands that are sent before wait for them.
     pub fn new(threads: usize) -> Self {
+        Self::with_mods(threads, 0)
+    }
+
+    /// The same with further threads for the matches of mods. Each needs a lane, too.
+    pub fn with_mods(threads: usize, of_mods: usize) -> Self {
         Self {
-            threads: Arc::new(Threads::new(threads)),
+            threads: Arc::new(Threads::new(threads, of_mods)),
             running: Arc::default(),
             clock_start: Instant::now(),
         }

@@ -424,6 +424,11 @@ impl Room {
         self.game.part().has_read(collection)
     }
 
+    /// About how many bytes a mod's match has sent to players since the last call.
+    pub fn take_sent(&mut self) -> u64 {
+        std::mem::take(&mut self.streams.sent)
+    }
+
     /// A value of shared content was changed or removed.
     pub fn content_changed(&mut self, now_ms: u64, collection: &str, key: &str, out: &mut Vec<RoomEffect>) {
         let topic = Topic::ContentChanged {

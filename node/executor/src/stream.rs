@@ -73,7 +73,38 @@ pub struct Stream {
     step_bytes: usize,
 }
 
+/// What a message costs a gateway beside its bytes.
+const MESSAGE_WEIGHT: usize = 128;
+
 impl Stream {
+    /// About how many bytes the gateway sends to players for a frame of this stream.
+    pub fn weight(&self, frame: &DownFrame) -> u64 {
+        use rookery_protocol::output::{Audience, Body};
+        let of_item = |item: &Item| match item {
+            Item::Output(output) => {
+                let receivers = match &output.audience {
+                    Audience::One(_) => 1,
+                    Audience::Some(seats) => seats.len().min(self.seats.len()),
+                    Audience::Everyone | Audience::Players | Audience::Spectators | Audience::Except(_) => {
+                        self.seats.len()
+                    }
+                };
+                let bytes = match &output.body {
+                    Body::Data { data } => data.len(),
+                    Body::Published { key, data } => key.len() + data.as_ref().map_or(0, bytes::Bytes::len),
+                    Body::Players { .. } | Body::Kicked { .. } | Body::Transferring | Body::Joined(_) => {
+                        rookery_protocol::peer::encode(&output.body).len()
+                    }
+                };
+                (bytes + MESSAGE_WEIGHT) * receivers
+            }
+            Item::Step(bytes) => bytes.len() * self.seats.len(),
+            Item::Snapshot(bytes) => bytes.len(),
+            _ => 0,
+        };
+        frame.items.iter().map(of_item).sum::<usize>() as u64
+    }
+
     /// A new stream, without seats.
     pub fn new(gateway: NodeLife, number: u64) -> Self {
         Self {

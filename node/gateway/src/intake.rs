@@ -242,6 +242,7 @@ impl<H: SessionHost> Intake<H> {
             | Request::Player(_)
             | Request::Watch(_)
             | Request::Replay(_)
+            | Request::Module(_)
             | Request::Region(_)) => session.request(id, request),
         }
         Turn::Idle
@@ -339,7 +340,7 @@ fn class_of(request: &Request) -> Class {
         Request::Channel(ChannelRequest::Send { .. }) => Class::Chat,
         Request::Queue(_) | Request::Party(_) | Request::Channel(_) => Class::Control,
         Request::Presence(_) | Request::Storage(_) | Request::World(_) => Class::Control,
-        Request::Function(_) | Request::Counter(_) | Request::Leaderboard(_) => Class::Control,
+        Request::Function(_) | Request::Counter(_) | Request::Leaderboard(_) | Request::Module(_) => Class::Control,
         Request::Player(_) | Request::Relation(_) | Request::Notification(_) | Request::Region(_) => Class::Control,
         Request::Watch(_) | Request::Replay(_) => Class::Control,
     }

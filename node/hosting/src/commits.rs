@@ -1,8 +1,11 @@
 //! The commits of matches, between an effect and the store: those of a running match, and those that go with its end.
 
 use rookery_base::metrics::{CommitOutcome, Metrics};
+use rookery_cluster::retry;
 use rookery_config::Config;
+use rookery_mods::Denied;
 use rookery_protocol::MatchId;
+use rookery_protocol::mods::is_marked;
 use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::machine::LogLevel;
 use rookery_store::{Commit, Committed, Rejection, SocialLimits};
@@ -24,6 +27,24 @@ pub fn read(
     commit.social = social_limits(config);
     let serial = format!("{}.{}.{}", effect.incarnation, effect.event, effect.index);
     commit.of_match((match_id, &serial), json, config.backend.keys_for.as_millis() as u64)
+}
+
+/// Asks whether a mod may do something, until the store has answered.
+///
+/// # Errors
+/// What the mod is told.
+pub async fn until_decided<F: Future<Output = Result<(), Denied>> + Send>(
+    ask: impl Fn() -> F + Send + Sync,
+) -> Result<(), Rejection> {
+    let asking = || async {
+        match ask().await {
+            Ok(()) => Ok(Ok(())),
+            Err(Denied::Rejected(rejection)) => Ok(Err(rejection)),
+            Err(Denied::Store(error)) => Err(error),
+        }
+    };
+    let decided = retry::until_answered(asking, |_| {}).await;
+    decided.unwrap_or_else(|_| Err(Rejection::new("unavailable", "the store refuses this")))
 }
 
 /// The configured limits of relations and notifications, as the store takes them.
@@ -51,13 +72,18 @@ pub fn count(metrics: &Metrics, committed: &Committed) {
 /// Counts the outcome of a match's commit, and logs a refusal or a reused key: the match may not wait for the answer, or be over.
 pub fn note(metrics: &Metrics, logs: &Logs, match_id: MatchId, committed: &Committed) {
     count(metrics, committed);
+    let is_of_game = !is_marked(match_id);
     if let Some(why) = committed.warning() {
-        tracing::warn!(target = %match_id, why, "a match has used the key of a commit for other operations");
+        if is_of_game {
+            tracing::warn!(target = %match_id, why, "a match has used the key of a commit for other operations");
+        }
         logs.line(match_id, LogLevel::Warn, why);
     }
     if let Committed::Refused(rejection) = committed {
         let why = rejection.to_string();
-        tracing::warn!(target = %match_id, why, "a commit of a match was refused");
+        if is_of_game {
+            tracing::warn!(target = %match_id, why, "a commit of a match was refused");
+        }
         logs.line(match_id, LogLevel::Warn, format!("a commit was refused, {why}"));
     }
 }

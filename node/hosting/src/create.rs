@@ -19,18 +19,23 @@ use rookery_cluster::distance::is_far;
 use rookery_cluster::facts::{self, FULL, Headroom, LOAD};
 use rookery_cluster::placement::{self, Candidate};
 use rookery_gossip::Member;
+use rookery_mods::Mod;
+use rookery_mods::reach::Grant;
 use rookery_protocol::client::Payload;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::mods::match_id;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 use rookery_protocol::trouble::Occurrence;
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
 use rookery_runtime::matches::part::Invitee;
-use rookery_store::{Cas, Configuration, CreateMatchError, MatchKind, MatchRow, MatchStatus, NewMatch as NewRow, Swap};
+use rookery_store::{
+    Cas, Configuration, CreateMatchError, Durability, MatchKind, MatchRow, MatchStatus, NewMatch as NewRow, Swap,
+};
 
 use super::matches::Matches;
 use super::start_record;
-use crate::logs;
 use crate::modules::{Published, unavailable};
+use crate::{logs, mods};
 
 /// How long another node may take to start a match. On first use this includes compiling the module.
 const START_WITHIN: Duration = Duration::from_secs(20);
@@ -120,16 +125,21 @@ impl Matches {
             .into_bytes(published.manifest.codec)
             .map_err(|error| Refusal::new(ErrorCode::BadMessage, format!("params: {error}")))?;
         self.check_room()?;
+        let mut name = request.name;
+        if let Some(of) = self.context.mods().of(&published.manifest.name) {
+            self.check_knows_mods()?;
+            name = name.map(|name| of.own_name("create_match", &name));
+        }
         if let Some(creator) = creator {
             self.check_sleepers(creator, &published.manifest).await?;
         }
         let mut row = self.new_row(&published, params, creator);
         if let Some(hash) = &request.password {
-            row.limits = start_record::locked_limits_text(self.context.config(), hash);
+            row.limits = start_record::locked_limits_text(&row.limits, hash);
         }
         let row = NewRow {
             private: request.private || code.is_some(),
-            name: code.or(request.name),
+            name: code.or(name),
             quick_key: request.quick_key,
             creator_alive_max: creator.and(row.creator_alive_max),
             ..row
@@ -153,8 +163,8 @@ impl Matches {
     }
 
     fn new_row(&self, published: &Published, params: Bytes, creator: Option<PlayerId>) -> NewRow {
-        NewRow {
-            id: MatchId::from_parts(self.context.unix_ms(), rand::random()),
+        let row = NewRow {
+            id: match_id(&published.manifest.name, self.context.unix_ms(), rand::random()),
             kind: MatchKind::Match,
             name: None,
             module: published.manifest.name.clone(),
@@ -171,6 +181,28 @@ impl Matches {
             quick_key: None,
             creator_alive_max: Some(self.context.config().limits.created_per_player),
             is_running: false,
+        };
+        match self.context.mods().of(&row.module) {
+            Some(of) => self.row_of_mod(&of, row),
+            None => row,
+        }
+    }
+
+    /// A mod's match has the mod's limits. It begins here if it can, since another node may have to compile it.
+    fn row_of_mod(&self, of: &Mod, row: NewRow) -> NewRow {
+        of.note_written(mods::RECORD_BYTES + row.params.len() as u64);
+        let (local, mut candidates) = (self.context.local(), self.candidates());
+        candidates.retain(|candidate| candidate.has_room && (candidate.node == *local) == of.has_room());
+        NewRow {
+            durability: if of.has(Grant::Durability) {
+                row.durability
+            } else {
+                Durability::Memory
+            },
+            limits: serde_json::to_string(&mods::limits(self.context.config(), of)).expect("limits are plain numbers"),
+            owner: choose(&candidates).unwrap_or(row.owner),
+            creator_alive_max: row.creator_alive_max.map(|max| max.min(mods::CREATED_PER_PLAYER)),
+            ..row
         }
     }
 
@@ -213,12 +245,24 @@ impl Matches {
         let row = self.new_row(&published, params, None);
         let row = NewRow {
             kind: MatchKind::Zone,
-            name: Some(name),
+            name: Some(name.clone()),
             owner: on,
             creator_alive_max: None,
             ..row
         };
-        self.create_row(published, row).await
+        match self.create_row(published.clone(), row.clone()).await {
+            // It was claimed before the world had this zone.
+            Err(refusal) if refusal.code == ErrorCode::NameTaken => match self.context.store().evict_claim(&name).await
+            {
+                Ok(true) => {
+                    tracing::warn!(name, "a match had claimed the name of a zone, and has lost it");
+                    self.create_row(published, row).await
+                }
+                Ok(false) => Err(refusal),
+                Err(error) => Err(unavailable(&error)),
+            },
+            created => created,
+        }
     }
 
     /// Has a match started whose row was just written: by its owner, or by this node if the owner does not answer.

@@ -19,6 +19,7 @@ use rookery_executor::primary::PrimaryIo;
 use rookery_executor::room::{LedgerWrite, MatchEnd};
 use rookery_executor::saver::Saver;
 use rookery_protocol::client::LastCommits;
+use rookery_protocol::mods::is_mod;
 use rookery_protocol::peer::{Down, MailMessage, MailWord, MatchFailure, Receipt};
 use rookery_protocol::trouble::{Occurrence, TroubleKind};
 use rookery_protocol::{MatchId, NodeLife, PlayerId};
@@ -27,13 +28,14 @@ use rookery_runtime::matches::event::TrapKind;
 use rookery_runtime::matches::machine::{Failure, LogLevel};
 use rookery_runtime::matches::recording::MatchCapture;
 use rookery_runtime::wasm::Module;
-use rookery_store::{Cas, Commit, Committed, FinalStatus, Finish, Rejection, Save, StoreError};
+use rookery_store::{Cas, Commit, Committed, FinalStatus, Finish, Save, StoreError};
 use tokio::sync::mpsc;
 
 use super::commits;
 use super::forgetting::Forgetting;
 use super::logs::Logs;
 use super::mail::MailRouter;
+use super::mods;
 use super::recordings::recorder::Recorder;
 use super::recordings::{self, Recordings};
 use super::records::Records;
@@ -232,6 +234,9 @@ impl Callbacks for ExecutorHost {
 
     fn player_seated(&self, match_id: MatchId, player: PlayerId) {
         self.parts.records.seated(match_id, player);
+        if let Some(of) = self.parts.context.mods().of_match(match_id) {
+            of.note_joined(player);
+        }
     }
 
     fn match_over(
@@ -259,6 +264,8 @@ impl Callbacks for ExecutorHost {
 
     fn log(&self, match_id: MatchId, module: &str, level: LogLevel, line: String) {
         match level {
+            // Only its modder reads what a mod logs.
+            _ if is_mod(module) => {}
             LogLevel::Debug => tracing::debug!(target: "module", target = %match_id, module, "{}", one_line(&line)),
             LogLevel::Info => tracing::info!(target: "module", target = %match_id, module, "{}", one_line(&line)),
             LogLevel::Warn => tracing::warn!(target: "module", target = %match_id, module, "{}", one_line(&line)),
@@ -286,13 +293,18 @@ impl Callbacks for ExecutorHost {
     }
 
     fn keep_recording(&self, match_id: MatchId, taken: MatchCapture) {
+        if self.parts.context.mods().of_match(match_id).is_some() {
+            return;
+        }
         if self.kept.try_send((match_id, taken)).is_err() {
             tracing::warn!(target = %match_id, "the recording of a failed match is not kept: too many wait");
         }
     }
 
     fn is_recorded(&self, module: &Module, match_id: MatchId) -> bool {
+        let of = self.parts.context.mods().of(&module.manifest().name);
         recordings::wanted::is_recorded(self.parts.context.config(), module, match_id)
+            && of.is_none_or(|of| of.may_record())
     }
 
     fn taped(&self, taped: Taped) {
@@ -314,7 +326,6 @@ impl Callbacks for ExecutorHost {
 
     fn not_created(&self, match_id: MatchId, module: &str, failure: &Failure) {
         self.parts.context.metrics().module(module).trapped(failure.kind);
-        self.parts.context.metrics().matches_failed.inc();
         let kind = if failure.kind == TrapKind::Trap {
             TroubleKind::Exception
         } else {
@@ -322,12 +333,34 @@ impl Callbacks for ExecutorHost {
         };
         let example = format!("the match was not created: {}", failure.message);
         self.trouble(match_id, module, &Occurrence::new(kind, example));
+        if is_mod(module) {
+            return;
+        }
+        self.parts.context.metrics().matches_failed.inc();
         tracing::warn!(target = %match_id, module, kind = failure.kind.as_str(), said = failure.message, "a match was not created");
     }
 
     fn call_failed(&self, match_id: MatchId, module: &str, failure: &MatchFailure) {
         if let Some(kind) = TrapKind::ALL.into_iter().find(|kind| kind.as_str() == failure.kind) {
             self.parts.context.metrics().module(module).trapped(kind);
+        }
+        if is_mod(module) {
+            let frames: String = failure
+                .backtrace
+                .iter()
+                .map(|frame| format!("\n    at {frame}"))
+                .collect();
+            let end = if failure.undone {
+                "is undone"
+            } else {
+                "has ended the match"
+            };
+            let example = format!("{} has failed and {end}: {}{frames}", failure.call, failure.message);
+            return self.trouble(
+                match_id,
+                module,
+                &Occurrence::new(Occurrence::of_failure(failure).kind, example),
+            );
         }
         if !failure.undone {
             self.parts.context.metrics().matches_failed.inc();
@@ -412,7 +445,21 @@ async fn write_end(context: &NodeContext, records: &Records, logs: &Logs, end: E
         save,
         commits: last,
     } = end;
+    let of = context.mods().of_match(match_id);
     let (status, outcome, reason) = match match_end {
+        MatchEnd::Ended { outcome } if let Some(of) = &of => {
+            let is_kept = outcome.len() <= mods::OUTCOME_BYTES_MAX;
+            if !is_kept {
+                let line = format!(
+                    "the outcome is left out of the record: it has more than {} bytes",
+                    mods::OUTCOME_BYTES_MAX
+                );
+                of.log(&match_id.to_string(), "warn", line);
+            }
+            let outcome = if is_kept { outcome } else { Default::default() };
+            of.note_written(outcome.len() as u64);
+            (FinalStatus::Ended, Some(outcome), None)
+        }
         MatchEnd::Ended { outcome } => (FinalStatus::Ended, Some(outcome), None),
         MatchEnd::Failed { reason } => (FinalStatus::Failed, None, Some(reason)),
     };
@@ -451,18 +498,24 @@ async fn write_end(context: &NodeContext, records: &Records, logs: &Logs, end: E
         commits::note(context.metrics(), logs, match_id, committed);
     };
     let (has_commits, mut unread) = (!last.is_empty(), None);
-    let read = |EffectOf { module, id, effect, .. }: &EffectOf| {
+    let mut admitted: Vec<Commit> = Vec::new();
+    for EffectOf { module, id, effect, .. } in &last {
         let Effect::Backend { json, at_ms, .. } = effect else {
-            return None;
+            continue;
         };
-        let commit = commits::read(context.config(), (match_id, module), *id, json, *at_ms);
-        let refuse = |why: Rejection| {
-            unread = Some(why.error.clone());
-            note(&Committed::Refused(why));
-        };
-        commit.map_err(refuse).ok()
-    };
-    let last: Vec<Commit> = last.iter().filter_map(read).collect();
+        let mut commit = commits::read(context.config(), (match_id, module), *id, json, *at_ms);
+        if let (Ok(read), Some(of)) = (&commit, context.mods().of(module)) {
+            commit = commits::until_decided(|| of.admit_commit(read)).await.and(commit);
+        }
+        match commit {
+            Ok(commit) => admitted.push(commit),
+            Err(why) => {
+                unread = Some(why.error.clone());
+                note(&Committed::Refused(why));
+            }
+        }
+    }
+    let last = admitted;
     let ending = || {
         context
             .store()

@@ -15,6 +15,7 @@ pub mod logs;
 mod lost;
 pub mod mail;
 pub mod matches;
+pub mod mods;
 pub mod modules;
 pub mod moving;
 pub mod overdue_ends;

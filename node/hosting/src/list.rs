@@ -14,6 +14,7 @@ use rookery_cluster::peers::ASK_WITHIN;
 use rookery_gossip::Member;
 use rookery_protocol::client::ListedMatch;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::mods::is_mod;
 use rookery_protocol::peer::{ListQuery, PeerAnswer, PeerRequest};
 use tokio::sync::OnceCell;
 
@@ -114,7 +115,8 @@ impl Matches {
         let limit = query.limit.min(LIST_MAX) as usize;
         self.executor.list(query.after, limit, |listing| {
             let Some(listed) = &listing.listed else { return false };
-            query.module.as_ref().is_none_or(|module| *module == listed.module)
+            // Only a query that names a mod gets its matches.
+            (query.module.as_ref()).map_or_else(|| !is_mod(&listed.module), |module| *module == listed.module)
                 && query.label.iter().all(|wanted| listed.label.contains(wanted))
                 && query.joinable.is_none_or(|wanted| wanted == listed.joinable)
                 && query

@@ -2,7 +2,7 @@
 //! together. Whoever reads a log asks all nodes for what waits, and then the store.
 //!
 //! Invariant: a line leaves this node's memory only when the store has it, or when it is among the oldest of too many. What waits is lost
-//! with the node.
+//! with the node. The lines of a mod go to its modder's log instead.
 
 mod ledger;
 mod trouble;
@@ -186,6 +186,9 @@ impl Logs {
     }
 
     fn add(&self, match_id: MatchId, level: &str, text: String, failure: Option<Box<MatchFailure>>) {
+        if let Some(of) = self.context.mods().of_match(match_id) {
+            return of.log(&match_id.to_string(), level, text);
+        }
         let line = LogLine {
             at_us: self.context.unix_ms() * 1_000,
             level: level.to_owned(),

@@ -4,6 +4,8 @@
 //! that is lost here is resent by the match that waits for it. Mail between matches of this node takes the same way,
 //! but without the mesh.
 
+mod of_mods;
+
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,6 +57,8 @@ pub struct MailRouter {
     matches: Arc<Matches>,
     /// The last known owners of matches.
     routes: Mutex<HashMap<MatchId, Owner>>,
+    /// The modules of the matches on other nodes to which mods have written.
+    mods_of_targets: Mutex<HashMap<MatchId, String>>,
     /// Look-ups in progress, and which matches wait for them.
     searches: Mutex<Searches>,
     /// The same for mail that may be lost, which wakes nobody. Its pauses must not hold up other mail.
@@ -68,6 +72,7 @@ impl MailRouter {
         Arc::new(Self {
             matches: Arc::clone(matches),
             routes: Mutex::default(),
+            mods_of_targets: Mutex::default(),
             searches: Mutex::new(Searches::new(SEARCHES_MAX)),
             lossy_searches: Mutex::new(Searches::new(SEARCHES_MAX)),
             runtime: tokio::runtime::Handle::current(),
@@ -99,6 +104,9 @@ impl MailRouter {
         let matches = Arc::clone(&self.matches);
         if !self.is_served() {
             return matches.executor.found(sender, name, Err(Absence::NoPost));
+        }
+        if let Some(of) = matches.context.mods().of_match(sender) {
+            return self.find_for(of, sender, name);
         }
         self.spawn(async move {
             let row = retry::until_answered(
@@ -133,6 +141,9 @@ impl MailRouter {
     /// Finds the zone that a transfer names, and makes it if it is one on demand.
     pub fn summon(&self, sender: MatchId, name: String) {
         let matches = Arc::clone(&self.matches);
+        if matches.context.mods().of_match(sender).is_some() {
+            return matches.executor.found(sender, name, Err(Absence::Gone));
+        }
         self.spawn(async move {
             let mut tries = 0;
             let found = loop {
@@ -153,6 +164,15 @@ impl MailRouter {
         let (from, to, need) = (message.from, message.to, Need::of(message.number));
         if !self.is_served() {
             self.matches.executor.target_gone(from, to, Absence::NoPost);
+            return false;
+        }
+        if self
+            .matches
+            .context
+            .mods()
+            .of_match(from)
+            .is_some_and(|of| !self.admits(of, &message))
+        {
             return false;
         }
         let node = match self.matches.executor.epoch_of(to) {

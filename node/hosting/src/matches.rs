@@ -81,6 +81,7 @@ pub struct Matches {
     pub(super) awaited_parked: Mutex<BTreeSet<MatchId>>,
     pub(super) waking: super::parking::Waking,
     pub(super) shared_pages: SharedPages,
+    pub(super) catalog: super::mods::Catalog,
     pub(super) turns: super::promotion::Turns,
     /// Trials and rollbacks that play a copy at the same time.
     pub(super) trials: tokio::sync::Semaphore,
@@ -118,6 +119,7 @@ impl Matches {
             awaited_parked: Mutex::default(),
             waking: Default::default(),
             shared_pages: SharedPages::default(),
+            catalog: Default::default(),
             turns: super::promotion::Turns::default(),
             trials: tokio::sync::Semaphore::new(std::thread::available_parallelism().map_or(1, |count| count.get())),
             context,

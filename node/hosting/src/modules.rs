@@ -3,15 +3,17 @@
 //!
 //! Which version a match runs is not decided here: a match is pinned to its digest. The newest digest of a name is
 //! cached for [`HEAD_TTL`], and dropped at once when any node announces a publication. Until it is compiled here, the version
-//! before serves (`current`).
+//! before serves (`current`). The code of mods is kept apart (`mod_code`).
 //!
 //! Invariant: a compiled component has the digest that was asked for, and, where keys are configured, a signature by
 //! one of them. Both are checked here, on the bytes that were read, whatever the store says of them.
 
 mod boards;
+pub mod child;
 mod compatibility;
 mod current;
 mod heads;
+pub(crate) mod mod_code;
 pub mod precompile;
 mod serving;
 pub mod task;
@@ -21,8 +23,8 @@ mod versions;
 mod tests;
 
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -30,17 +32,20 @@ use parking_lot::{Mutex, MutexGuard};
 use rookery_base::metrics::{Metrics, ModuleFault, ModuleWork, Publishing};
 use rookery_boxed::boxed;
 use rookery_config::signature::{KeyId, Keys, NotASignature, Signature, Untrusted};
+use rookery_mods::{Mod, Mods};
 use rookery_protocol::Digest;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::mods::is_mod;
 use rookery_runtime::wasm::limits::lack_of_memory;
 use rookery_runtime::wasm::module::Hashed;
-use rookery_runtime::wasm::{Engine, Manifest, Module, ModuleError};
+use rookery_runtime::wasm::{Engine, Manifest, Module, ModuleError, envelope};
 use rookery_store::boards::Definitions;
 use rookery_store::{ModuleLimits, ModulePut, ModuleRemoval, ModuleRow, NewModule, NewSignature, Store, StoreError};
 use tokio::sync::{Notify, OnceCell, oneshot};
 
 pub use self::boards::refusal as refusal_of_boards;
 pub use self::compatibility::OlderNodes;
+use self::mod_code::ModCode;
 use self::serving::Serving;
 use crate::declared::Declared;
 
@@ -131,6 +136,7 @@ struct Inner {
     refused: Mutex<Refused>,
     /// Notified when a module was published or removed.
     announced: Notify,
+    mod_code: OnceLock<ModCode>,
 }
 
 /// Why a component did not become a module.
@@ -143,6 +149,8 @@ enum Unusable {
     },
     /// The stored data is inconsistent: it was tampered with, or corrupted.
     Damaged(&'static str),
+    /// It is a version of the mod with this name.
+    Mod(String),
 }
 
 impl From<Refusal> for Unusable {
@@ -165,8 +173,32 @@ impl Modules {
             serving: Mutex::default(),
             refused: Mutex::default(),
             announced: Notify::new(),
+            mod_code: OnceLock::new(),
         };
         Self { inner: Arc::new(inner) }
+    }
+
+    /// From now on mods are loaded too. Only the first call counts.
+    pub fn serve_mods(&self, mods: &Arc<Mods>) {
+        let Inner { store, metrics, .. } = &*self.inner;
+        (self.inner.mod_code).get_or_init(|| ModCode::new(Arc::clone(mods), store.clone(), Arc::clone(metrics)));
+    }
+
+    pub(crate) fn mod_code(&self) -> Result<&ModCode, Refusal> {
+        let absent = || Refusal::new(ErrorCode::Unavailable, "this node runs no mods");
+        self.inner.mod_code.get().ok_or_else(absent)
+    }
+
+    /// The mod of a name that the store has; none for a module of the game.
+    async fn stored_mod(&self, name: &str) -> Result<Option<Mod>, Refusal> {
+        if !is_mod(name) {
+            return Ok(None);
+        }
+        self.mod_code()?
+            .mods
+            .of_stored(name)
+            .await
+            .map_err(|error| unavailable(&error))
     }
 
     /// The module that `name` or `name@digest` refers to in the store, whether or not it is compiled here.
@@ -175,6 +207,14 @@ impl Modules {
     /// `module.not_found`, `module.unsigned` (no new match of it may start), or `unavailable` if the store is away and
     /// the name is not cached.
     pub async fn resolve_newest(&self, reference: &str) -> Result<Published, Refusal> {
+        let published = self.find(reference).await?;
+        if let Some(of) = self.stored_mod(&published.row.name).await? {
+            of.check_runs()?;
+        }
+        Ok(published)
+    }
+
+    async fn find(&self, reference: &str) -> Result<Published, Refusal> {
         if let Some((published, since)) = self.heads().get(reference)
             && since.elapsed() < HEAD_TTL
         {
@@ -223,6 +263,17 @@ impl Modules {
         loaded.map_err(|(_, refusal)| refusal)
     }
 
+    /// As [`Modules::load`], for a caller who has the module's name. A mod then is not read twice.
+    ///
+    /// # Errors
+    /// As there, or `rate_limited` for a mod whose modder has no compile time left.
+    pub async fn load_of(&self, name: &str, digest: Digest, purpose: Purpose) -> Result<Module, Refusal> {
+        match self.stored_mod(name).await? {
+            Some(of) => self.mod_code()?.load(&of, digest).await,
+            None => self.load(digest, purpose).await,
+        }
+    }
+
     /// Compiles a component that another node says will be needed here.
     ///
     /// # Errors
@@ -241,6 +292,9 @@ impl Modules {
         purpose: Purpose,
         work: ModuleWork,
     ) -> Result<Module, (ModuleFault, Refusal)> {
+        if let Some(module) = self.inner.mod_code.get().and_then(|code| code.get(&digest)) {
+            return Ok(module);
+        }
         let cell = {
             let mut compiled = self.compiled();
             if compiled.len() >= COMPILED_MAX {
@@ -274,6 +328,11 @@ impl Modules {
                 tracing::warn!(%digest, why = %why, "a module may not run");
                 (ModuleFault::Unsigned, why.into())
             }
+            Err(Unusable::Mod(name)) => {
+                self.compiled().remove(&digest);
+                let loaded = self.load_of(&name, digest, purpose).await;
+                return loaded.map_err(|refusal| (ModuleFault::Unavailable, refusal));
+            }
             Err(Unusable::Damaged(why)) => {
                 tracing::error!(%digest, why, "a stored module is not what it should be");
                 let message = "the stored module cannot be used";
@@ -303,6 +362,9 @@ impl Modules {
             let message = format!("no module with digest {digest} is published");
             return Err(Refusal::new(ErrorCode::ModuleNotFound, message).into());
         };
+        if is_mod(&stored.module.name) {
+            return Err(Unusable::Mod(stored.module.name));
+        }
         let component = hash(stored.component).await?;
         if component.digest() != digest {
             return Err(Unusable::Damaged("the stored bytes are not those of their digest"));
@@ -325,6 +387,10 @@ impl Modules {
     /// # Errors
     /// Why not.
     pub fn trust(&self, row: &ModuleRow) -> Result<Option<KeyId>, Untrusted> {
+        // `mods.unsigned` decides for mods.
+        if is_mod(&row.name) {
+            return Ok(None);
+        }
         let signatures: Vec<Signature> = row
             .signatures
             .iter()
@@ -383,6 +449,9 @@ impl Modules {
                 component.len()
             );
             return Err(Refusal::new(ErrorCode::TooLarge, message).with("limit", *bytes_max));
+        }
+        if envelope::open(&component).is_some() {
+            return Err(mod_code::invalid("it is a stored mod, which only its modder publishes"));
         }
         let signature = self.read_signature(signature)?;
         let hashed = hash(component.clone()).await?;
@@ -477,6 +546,12 @@ impl Modules {
             let message = "say which version: name@digest, as `rookery module list` prints them";
             return Err(Refusal::new(ErrorCode::BadMessage, message));
         };
+        if is_mod(name) {
+            return Err(Refusal::new(
+                ErrorCode::BadMessage,
+                "this is a mod: use `rookery mod suspend` or `rookery mod erase`",
+            ));
+        }
         let removed = self.inner.store.remove_module(name, &digest).await;
         match removed.map_err(|error| unavailable(&error))? {
             ModuleRemoval::Removed => {}
@@ -501,7 +576,7 @@ impl Modules {
         Ok(name.to_owned())
     }
 
-    /// All published modules.
+    /// All published modules of the game.
     ///
     /// # Errors
     /// `unavailable`.
@@ -519,8 +594,10 @@ impl Modules {
         // Entries for `name@digest` too: a signature may have been added, or the version removed.
         self.heads()
             .retain(|reference, (published, _)| reference != name && published.row.name != name);
-        self.refused().clear();
-        self.inner.announced.notify_one();
+        if !is_mod(name) {
+            self.refused().clear();
+            self.inner.announced.notify_one();
+        }
     }
 
     /// The components that are compiled and in memory.
@@ -591,7 +668,7 @@ fn cut_short() -> Refusal {
     Refusal::new(ErrorCode::Internal, "working on the component was cut short")
 }
 
-async fn hash(component: Bytes) -> Result<Hashed, Refusal> {
+pub(crate) async fn hash(component: Bytes) -> Result<Hashed, Refusal> {
     blocking(move || Hashed::new(component)).await
 }
 

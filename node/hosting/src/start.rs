@@ -19,6 +19,7 @@ use rookery_executor::executor::{NewMatch, Origin, Restored};
 use rookery_executor::room::{BackupRule, Kin, Resumption, RoomConfig};
 use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::mods::is_mod;
 use rookery_runtime::matches::part::HostPart;
 use rookery_runtime::wasm::Module;
 use rookery_store::{Cas, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus, Saved, Sign};
@@ -252,7 +253,7 @@ impl Matches {
             0 => Purpose::NewMatch,
             _ => Purpose::RunningMatch,
         };
-        let module = self.modules().load(row.digest, purpose).await?;
+        let module = self.modules().load_of(&row.module, row.digest, purpose).await?;
         if row.incarnation == 0 {
             self.begin_from_row(row, module).await?;
             return Ok(None);
@@ -337,12 +338,20 @@ impl Matches {
     pub async fn put_on_thread(&self, row: &MatchRow, module: Module, origin: Origin) -> Result<(), Refusal> {
         let config = self.room_config(row, &module);
         let metrics = self.context.metrics().module(&row.module);
+        let tenancy = match self.context.mods().of(&row.module) {
+            Some(of) => Some(
+                self.lodge(&of, row.id, row.incarnation == 0 && matches!(origin, Origin::Start(_)))
+                    .await?,
+            ),
+            None => None,
+        };
         self.executor()
             .create(NewMatch {
                 module,
                 origin,
                 config,
                 metrics,
+                tenancy,
             })
             .await
     }
@@ -364,7 +373,10 @@ impl Matches {
                 MatchKind::Zone => self.zone_rules(row).empty_after_ms,
             },
             may_stay_empty: row.kind == MatchKind::Zone && self.zone_rules(row).may_stay_empty,
-            empty_max_ms: rules.empty_max.as_millis() as u64,
+            empty_max_ms: match is_mod(&row.module) {
+                true => super::mods::EMPTY_MS_MAX.min(rules.empty_max.as_millis() as u64),
+                false => rules.empty_max.as_millis() as u64,
+            },
             spectators_max: rules.spectators_max,
             password: start_record::password_of(row),
             private: row.private,
@@ -431,5 +443,8 @@ pub(super) fn not_started(id: MatchId, epoch: u64, refusal: &Refusal) -> Finish 
 
 /// Whether a match that could not resume may do so later.
 fn may_pass(refusal: &Refusal) -> bool {
-    matches!(refusal.code, ErrorCode::Unavailable | ErrorCode::ModuleUnsigned)
+    matches!(
+        refusal.code,
+        ErrorCode::Unavailable | ErrorCode::ModuleUnsigned | ErrorCode::RateLimited
+    )
 }

@@ -13,8 +13,8 @@ pub fn limits_text(config: &Config) -> String {
 }
 
 /// The limits of a match with a password, as text for its row: `[limits, hash]`.
-pub(crate) fn locked_limits_text(config: &Config, hash: &str) -> String {
-    serde_json::to_string(&(limits(config), hash)).expect("numbers and a text")
+pub(crate) fn locked_limits_text(limits: &str, hash: &str) -> String {
+    format!("[{limits},{}]", serde_json::Value::from(hash))
 }
 
 /// The limits and the hash of a match with a password.
@@ -108,7 +108,11 @@ pub fn record(row: &MatchRow, manifest: &Manifest) -> Result<StartRecord, Refusa
         module: row.module.clone(),
         digest: row.digest,
         codec: manifest.codec,
-        durability: manifest.durability,
+        // A mod gets no more than its row says.
+        durability: match row.durability {
+            store::Durability::Memory => Durability::Memory,
+            store::Durability::Replicated | store::Durability::Stored => manifest.durability,
+        },
         tick_hz: manifest.tick_hz,
         min_players: manifest.min_players,
         max_players: manifest.max_players,

@@ -265,6 +265,8 @@ impl Node {
             shutdown: stopping.clone(),
         }));
         context.spawn(Arc::clone(&admission).judge_again(cluster.clone()));
+        modules.serve_mods(context.mods());
+        database::patiently(&config, &orders.end, || async { Ok(context.mods().catch_up().await?) }).await?;
         let load = || async {
             Releases::start(&context, &modules)
                 .await

@@ -85,6 +85,8 @@ pub(super) fn build(
 ) -> std::io::Result<Parts> {
     context.spawn(context.store().clone().keep_pulse(context.local().clone()));
 
+    context.spawn(Arc::clone(context.mods()).run());
+
     // Cluster: the members, the other nodes' answers, the directory, the leader.
     let member = Arc::new(LocalMember::new(Arc::clone(context)));
     context.spawn(Arc::clone(&member).call_roll());
@@ -96,9 +98,10 @@ pub(super) fn build(
 
     // Hosting: the matches, and the tasks that save and record them. The executor exists from here on, but its threads do not run yet.
     let threads = executor_threads(context.config());
+    let of_mods = threads.div_ceil(4);
     let (executor, lanes, fence) = (
-        Executor::new(threads),
-        Lanes::new(threads),
+        Executor::with_mods(threads, of_mods),
+        Lanes::new(threads + of_mods),
         Fence::new(&context.config().timing()),
     );
     let (saver, saves) = Saver::new();
@@ -140,6 +143,7 @@ pub(super) fn build(
         executor.clone(),
         matches.capacity().clone(),
     ));
+    context.spawn(Arc::clone(&matches).keep_mods());
     let held = Arc::clone(&matches);
     let lineage = Lineage::new(Arc::clone(context), peers.clone(), Box::new(move |id| held.has(id)));
     let mail = MailRouter::new(&matches);
@@ -183,6 +187,10 @@ pub(super) fn build(
     );
     rookery_backend::jobs::start(&backend, &member);
     rookery_backend::schedules::start(context);
+    context.spawn(rookery_backend::schedules::follow_mods(
+        Arc::clone(&matches),
+        Arc::clone(context),
+    ));
 
     // Services, on the registry of this node's sessions, which is still empty.
     let sessions = Arc::new(Sessions::default());

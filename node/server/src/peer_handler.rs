@@ -425,6 +425,10 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
         PeerRequest::Holdings => PeerAnswer::Holdings(node.balancer.holdings()),
         PeerRequest::Shed { orders } => node.balancer.shed(orders).await,
         PeerRequest::Compiled => PeerAnswer::Compiled(node.matches.modules().compiled_digests()),
+        PeerRequest::Modder { name, after_us } => {
+            PeerAnswer::Modder(Box::new(node.matches.modder_report(&name, after_us)))
+        }
+        PeerRequest::ModPlayers => PeerAnswer::ModPlayers(node.matches.mod_players()),
         PeerRequest::Zones { targets, player } => {
             let here = node.services.worlds.here(targets, player).await;
             PeerAnswer::Zones(Box::new(here))

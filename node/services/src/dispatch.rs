@@ -182,6 +182,10 @@ impl SessionServices for Services {
             Request::Function(request) => {
                 session.run_in_background(id, |_, session| self.backend.serve_function(&session, request));
             }
+            Request::Module(request) => {
+                let matches = Arc::clone(self.backend.matches());
+                session.run_in_background(id, |_, _| async move { matches.list_mods(request).await.map(Some) });
+            }
             Request::Counter(request) => {
                 let service = Arc::clone(&self.backend);
                 session.run_in_background(id, |_, session| service.serve_counters(session, request));
@@ -257,6 +261,7 @@ fn service_of(request: &Request) -> Option<Service> {
         | Request::Relation(_)
         | Request::Notification(_)
         | Request::Region(_)
+        | Request::Module(_)
         | Request::Watch(_)
         | Request::Replay(_)
         | Request::SessionOpen(_)

@@ -5,10 +5,11 @@
 //! Not here: mail and transfers, which `hosting::mail` sends. An effect for a service that this node runs without (`node.without`) is
 //! answered `unavailable`: it has certainly not happened, and the match may try again later.
 
+mod of_mods;
 mod queue;
 mod work;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,6 +34,7 @@ use rookery_store::{
 };
 use tokio::sync::{Semaphore, mpsc};
 
+use self::of_mods::Pace;
 use self::queue::{Attempt, Failure, Item, Queue, Run, Way};
 use self::work::{Job, Work};
 use super::chat::Chat;
@@ -64,21 +66,60 @@ pub struct Effects {
 #[boxed]
 impl Effects {
     /// Performs the effects of each match in their order, and answers them.
-    pub async fn perform(self: Arc<Self>, mut wanted: mpsc::UnboundedReceiver<EffectOf>) {
+    pub async fn perform(self: Arc<Self>, wanted: mpsc::UnboundedReceiver<EffectOf>) {
         let connections = self.context.config().store.connections.saturating_sub(CONNECTIONS_LEFT);
-        let (this, connections) = (&*self, &Semaphore::new(connections.max(1) as usize));
+        let (connections, for_mods) = (
+            Semaphore::new(connections.max(1) as usize),
+            Arc::new(Semaphore::new(of_mods::CONNECTIONS)),
+        );
+        let mut of_modders = HashMap::new();
+        let sort = |wanted: EffectOf| {
+            if let Some(of) = self.context.mods().of(&wanted.module) {
+                let queue = of_modders.entry(of.modder().name().to_owned());
+                let _ = queue
+                    .or_insert_with(|| self.start_queue_of(of, Arc::clone(&for_mods)))
+                    .send(wanted);
+            } else if is_http(&wanted.effect) {
+                self.context.spawn(Arc::clone(&self).ask_endpoint(wanted));
+            } else {
+                return Some((wanted.match_id, wanted.epoch, self.item(wanted)));
+            }
+            None
+        };
+        self.run(wanted, sort, &connections, None).await;
+    }
+
+    /// Drives one queue: the game's, or with `pace` a modder's. `sort` returns what belongs into it.
+    async fn run<T: Send>(
+        &self,
+        mut wanted: mpsc::UnboundedReceiver<T>,
+        mut sort: impl FnMut(T) -> Option<(MatchId, u64, Item<Work>)> + Send,
+        connections: &Semaphore,
+        pace: Option<&Pace>,
+    ) {
         let (mut queue, mut attempts, mut received) = (Queue::new(), FuturesUnordered::new(), Vec::new());
         loop {
             while let Some(attempt) = queue.next_attempt(self.context.now_ms()) {
                 attempts.push(async move {
+                    let mut _turn = None;
+                    if let Some(pace) = pace.filter(|_| attempt.way != Way::Local) {
+                        _turn = Some(pace.turn.lock().await);
+                        pace.wait(&attempt, self).await;
+                    }
                     let _connection = match attempt.way {
                         Way::Write | Way::Commit | Way::Read | Way::Single => connections.acquire().await.ok(),
                         Way::Local => None,
                     };
-                    (this.attempt(&attempt).await, attempt)
+                    let answers = self.attempt(&attempt).await;
+                    if let (Some(pace), Ok(answers)) = (pace, &answers) {
+                        pace.charge(&attempt, answers);
+                    }
+                    (answers, attempt)
                 });
             }
-            self.context.metrics().effects_waiting.set(queue.len() as i64);
+            if pace.is_none() {
+                self.context.metrics().effects_waiting.set(queue.len() as i64);
+            }
             let pause_ms = queue
                 .next_wake_ms()
                 .map(|wake_ms| wake_ms.saturating_sub(self.context.now_ms()));
@@ -87,11 +128,8 @@ impl Effects {
                     if count == 0 {
                         return;
                     }
-                    for wanted in received.drain(..) {
-                        match is_http(&wanted.effect) {
-                            true => self.context.spawn(Arc::clone(&self).ask_endpoint(wanted)),
-                            false => queue.push(wanted.match_id, wanted.epoch, self.item(wanted)),
-                        }
+                    for (match_id, epoch, item) in received.drain(..).filter_map(&mut sort) {
+                        queue.push(match_id, epoch, item);
                     }
                 }
                 Some((answers, attempt)) = attempts.next() => match answers {

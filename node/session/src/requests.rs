@@ -192,6 +192,7 @@ impl SessionHandle for Session {
             | Request::Player(_)
             | Request::Watch(_)
             | Request::Replay(_)
+            | Request::Module(_)
             | Request::Region(_) => self.hub.services().request(self, id, request),
         }
     }

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use rookery_protocol::client::{JsonText, Notification, NotificationPage};
+use rookery_protocol::mods::is_mod;
 use rookery_rules::notifications::NewNotification;
 pub use rookery_rules::notifications::Notify;
 use serde::{Deserialize, Serialize};
@@ -30,6 +31,8 @@ pub struct Inbox {
     pub changes: u64,
     /// Rises with each change of a block by or of the player, and when the player is out of a group.
     pub access: u64,
+    /// How many notifications mods have sent. So many more numbers are kept, so that none of them pushes out one of the game.
+    pub of_mods: u64,
 }
 
 /// The inboxes of some players. Those who never had anything are left out.
@@ -58,14 +61,17 @@ const LOCK: Sql = Sql {
                returning *, (extract(epoch from clock_timestamp()) * 1000)::bigint as now_ms",
 };
 
-/// Each row `[player, last, changes, access]`. The rows exist; an insert finds them by the index whatever the statistics say.
+/// Each row `[player, last, changes, access, of mods]`. The rows exist; an insert finds them by the index whatever the statistics say.
 const WRITE: Sql = Sql {
-    sqlite: "insert into inboxes (player, last, changes, access)
-             select value ->> 0, value ->> 1, value ->> 2, value ->> 3 from json_each($1) where true
-             on conflict (player) do update set last = excluded.last, changes = excluded.changes, access = excluded.access",
-    postgres: "insert into inboxes (player, last, changes, access)
-               select v ->> 0, (v ->> 1)::bigint, (v ->> 2)::bigint, (v ->> 3)::bigint from jsonb_array_elements($1::jsonb) as r (v)
-               on conflict (player) do update set last = excluded.last, changes = excluded.changes, access = excluded.access",
+    sqlite: "insert into inboxes (player, last, changes, access, of_mods)
+             select value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4 from json_each($1) where true
+             on conflict (player) do update
+             set last = excluded.last, changes = excluded.changes, access = excluded.access, of_mods = excluded.of_mods",
+    postgres: "insert into inboxes (player, last, changes, access, of_mods)
+               select v ->> 0, (v ->> 1)::bigint, (v ->> 2)::bigint, (v ->> 3)::bigint, (v ->> 4)::bigint
+               from jsonb_array_elements($1::jsonb) as r (v)
+               on conflict (player) do update
+               set last = excluded.last, changes = excluded.changes, access = excluded.access, of_mods = excluded.of_mods",
 };
 
 /// Each row `[player, number, kind, data, module, at, author]`, with `data` as a string.
@@ -86,6 +92,12 @@ const TRIM: Sql = Sql {
                    select n.ctid from jsonb_array_elements($1::jsonb) as p (v), lateral (
                        select ctid from notifications where player = p.v ->> 0 and number <= (p.v ->> 1)::bigint offset 0) as n))",
 };
+
+/// Keeps the newest 10 notifications of a mod in an inbox.
+const TRIM_MOD: Sql = Sql::both(
+    "delete from notifications where module = $1 and module like '%.%' and player = $2 and number <= (
+         select number from notifications where module = $1 and module like '%.%' and player = $2 order by number desc limit 1 offset 10)",
+);
 
 const READ: Sql = Sql {
     sqlite: "select i.*, (select now_ms from clock) as now_ms from json_each($1) as p cross join inboxes i on i.player = p.value",
@@ -291,7 +303,7 @@ pub(crate) async fn append(
     notifications: &[NewNotification],
     now_ms: u64,
 ) -> Result<(), StoreError> {
-    let (mut rows, mut surplus) = (Vec::new(), BTreeMap::new());
+    let (mut rows, mut surplus, mut of_mods) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
     for NewNotification {
         notify,
         module,
@@ -311,8 +323,11 @@ pub(crate) async fn append(
             now_ms,
             author,
         ));
-        if inbox.last > u64::from(*keep) {
-            surplus.insert(player, inbox.last - u64::from(*keep));
+        if let Some(module) = module.as_deref().filter(|module| is_mod(module)) {
+            inbox.of_mods += 1;
+            of_mods.insert((module, player));
+        } else if inbox.last > u64::from(*keep) + inbox.of_mods {
+            surplus.insert(player, inbox.last - u64::from(*keep) - inbox.of_mods);
         }
     }
     if !rows.is_empty() {
@@ -320,6 +335,9 @@ pub(crate) async fn append(
     }
     if !surplus.is_empty() {
         transaction.change(&TRIM, vec![Arg::list(surplus)]).await?;
+    }
+    for (module, player) in of_mods {
+        transaction.change(&TRIM_MOD, args![module, player.to_string()]).await?;
     }
     Ok(())
 }
@@ -329,7 +347,7 @@ pub(crate) async fn write(transaction: &mut Transaction, locked: &BTreeMap<Playe
     if !locked.is_empty() {
         let rows = locked
             .iter()
-            .map(|(player, inbox)| (player, inbox.last, inbox.changes, inbox.access));
+            .map(|(player, inbox)| (player, inbox.last, inbox.changes, inbox.access, inbox.of_mods));
         transaction.change(&WRITE, vec![Arg::list(rows)]).await?;
     }
     Ok(())
@@ -343,6 +361,7 @@ fn inboxes(rows: &[Row]) -> Result<(BTreeMap<PlayerId, Inbox>, u64), StoreError>
             read: row.unsigned("read")?,
             changes: row.unsigned("changes")?,
             access: row.unsigned("access")?,
+            of_mods: row.unsigned("of_mods")?,
         };
         inboxes.insert(row.parse("player")?, inbox);
         now_ms = now_ms.max(row.unsigned("now_ms")?);

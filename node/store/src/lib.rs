@@ -36,6 +36,7 @@ mod links;
 mod logs;
 mod losses;
 mod matches;
+mod mods;
 mod modules;
 mod names;
 mod namesakes;
@@ -111,6 +112,10 @@ pub use self::losses::{Loss, Sight};
 pub use self::matches::{
     Cas, Configuration, CreateMatchError, Created, Durability, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus,
     NewMatch, Pin,
+};
+pub use self::mods::{
+    MOD_BOARDS_MAX, MODDERS_MAX, ModBytes, ModChange, ModChanges, ModRefusal, ModRow, ModState, ModTexts, ModderChange,
+    ModderChanged, ModderRow, NewMod,
 };
 pub use self::modules::{
     ModuleLimits, ModulePut, ModuleRemoval, ModuleRow, NewModule, NewSignature, StoredModule, StoredSignature,

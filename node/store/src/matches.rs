@@ -67,7 +67,7 @@ pub struct NewMatch {
     pub backup: Option<NodeLife>,
     /// Unique among live matches. Callers of `match.quick` that would create the same match use the same key.
     pub quick_key: Option<String>,
-    /// Refuses the match if its creator already has this many live ones.
+    /// Refuses the match if its creator already has this many live ones. Those of mods and those of the game are counted apart.
     pub creator_alive_max: Option<u32>,
     /// The row says `running` from the beginning, and not `starting`. Then nobody but the caller starts the match.
     pub is_running: bool,
@@ -165,7 +165,8 @@ const INSERT: Sql = Sql {
                      select 1 from names n join matches m on m.id = n.match_id
                      where n.name = r.value ->> 2 and m.ended_at is null))
                  and (r.value ->> 17 is null or r.value ->> 17 > (
-                     select count(*) from matches m where m.creator = r.value ->> 10 and m.ended_at is null and m.owner <> '_asleep_'))
+                     select count(*) from matches m where m.creator = r.value ->> 10 and m.ended_at is null and m.owner <> '_asleep_'
+                         and (m.module like '%.%') = (r.value ->> 3 like '%.%')))
              on conflict do nothing
              returning id, created_at",
     postgres: "insert into matches (id, kind, name, module, digest, durability, params, seed, limits, invited, creator, private,
@@ -180,7 +181,8 @@ const INSERT: Sql = Sql {
                        select 1 from names n join matches m on m.id = n.match_id
                        where n.name = r.v ->> 2 and m.ended_at is null))
                    and (r.v ->> 17 is null or (r.v ->> 17)::bigint > (
-                       select count(*) from matches m where m.creator = r.v ->> 10 and m.ended_at is null and m.owner <> '_asleep_'))
+                       select count(*) from matches m where m.creator = r.v ->> 10 and m.ended_at is null and m.owner <> '_asleep_'
+                           and (m.module like '%.%') = (r.v ->> 3 like '%.%')))
                on conflict do nothing
                returning id, created_at",
 };

@@ -111,13 +111,13 @@ const INSERT: Sql = Sql::both(
      on conflict do nothing returning digest",
 );
 
-/// Counts for the limits. Two modules that are published at the same moment may both pass, and exceed a limit by one.
+/// Counts for the limits, which leave out mods: their names have a dot. Two modules that are published at the same moment may both pass, and exceed a limit by one.
 const COUNT: Sql = Sql::both(
     "select (select count(*) from modules where digest = $1) as stored,
             (select count(*) from modules where name = $2) as versions,
             (select count(*) from release_modules r join modules m on m.digest = r.digest where m.name = $2) as released,
             (select count(*) from module_heads where name = $2 and digest = $1) as heads,
-            (select count(*) from module_heads) as names",
+            (select count(*) from module_heads where name not like '%.%') as names",
 );
 
 const SET_HEAD: Sql = Sql::both(
@@ -167,8 +167,9 @@ const USES: Sql = Sql::both(
             (select count(*) from module_heads where name = $1 and digest = $2) as heads",
 );
 
-const NEWEST: Sql =
-    Sql::both("select count(*) as names, coalesce(max(published_at), 0) as published_at from module_heads");
+const NEWEST: Sql = Sql::both(
+    "select count(*) as names, coalesce(max(published_at), 0) as published_at from module_heads where name not like '%.%'",
+);
 
 const COUNT_MATCHES: Sql =
     Sql::both("select digest, count(*) as matches from matches where ended_at is null group by digest");
@@ -177,7 +178,7 @@ const COUNT_AWAKE: Sql = Sql::both(
     "select digest, count(*) as matches from (
          select digest || '' as digest from matches where ended_at is null and owner_generation > 0
          union all select (select digest from matches m where m.id = p.match_id and m.ended_at is null) from parked p
-     ) as used where digest is not null group by digest",
+     ) as used where (select name from modules m where m.digest = used.digest) not like '%.%' group by digest",
 );
 
 /// A version that is published by hand no longer goes with the release that brought it.
@@ -230,8 +231,10 @@ const READ_PREVIOUS: Sql = read!(
       where n.digest = $1 and (m.digest = n.previous or m.published_at < n.published_at)
       order by case when m.digest = n.previous then 0 else 1 end, m.published_at desc limit 1"
 );
-const LIST_HEADS: Sql = read!(" from module_heads n join modules m on m.digest = n.digest order by m.digest");
-const LIST: Sql = read!(by_name " from modules m order by m.name, m.published_at, m.digest");
+const LIST_HEADS: Sql =
+    read!(" from module_heads n join modules m on m.digest = n.digest where n.name not like '%.%' order by m.digest");
+const LIST: Sql =
+    read!(by_name " from modules m where m.name not like '%.%' order by m.name, m.published_at, m.digest");
 
 #[boxed]
 impl Store {
@@ -352,7 +355,7 @@ impl Store {
         self.count_by_module(&COUNT_MATCHES).await
     }
 
-    /// The same without those that sleep.
+    /// The same without those that sleep, and without mods.
     pub async fn awake_module_matches(&self) -> Result<BTreeMap<Digest, u64>, StoreError> {
         self.count_by_module(&COUNT_AWAKE).await
     }
@@ -364,20 +367,20 @@ impl Store {
             .collect()
     }
 
-    /// The number of names and the time of the last publication. One of them differs after a publication or removal.
+    /// The number of the game's names and the time of the last publication. One of them differs after a publication or removal.
     pub async fn newest_publication(&self) -> Result<(u64, u64), StoreError> {
         let rows = self.read("read_module", &NEWEST, args![]).await?;
         let row = rows.first().ok_or(StoreError::Damaged { column: "names" })?;
         Ok((row.unsigned("names")?, row.unsigned("published_at")?))
     }
 
-    /// The newest version of each name.
+    /// The newest version of each module of the game.
     pub async fn list_module_heads(&self) -> Result<Vec<ModuleRow>, StoreError> {
         let rows = self.read("list_modules", &LIST_HEADS, args![]).await?;
         rows.iter().map(module_row).collect()
     }
 
-    /// All modules, by name and time of first publication.
+    /// All modules of the game, by name and time of first publication.
     pub async fn list_modules(&self) -> Result<Vec<ModuleRow>, StoreError> {
         let rows = self.read("list_modules", &LIST, args![]).await?;
         rows.iter().map(module_row).collect()

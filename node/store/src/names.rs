@@ -49,6 +49,8 @@ const CLAIM: Sql = Sql::both(
 
 const RELEASE: Sql = Sql::both("delete from names where name = $1 and match_id = $2");
 
+const EVICT: Sql = Sql::both("delete from names where name = $1 returning name");
+
 const FREE: Sql = Sql {
     sqlite: "delete from names where match_id in (select value from json_each($1))",
     postgres: "delete from names where match_id in (select v from jsonb_array_elements_text($1::jsonb) as a (v))",
@@ -87,6 +89,11 @@ impl Store {
             Ok(Ok(()))
         })
         .await?
+    }
+
+    /// Takes a name from whichever match has claimed it. Returns whether one had.
+    pub async fn evict_claim(&self, name: &str) -> Result<bool, StoreError> {
+        Ok(!self.write_alone("release_name", &EVICT, args![name]).await?.is_empty())
     }
 
     /// Releases a claimed name under the match's epoch. A name of another match is left alone.

@@ -11,11 +11,12 @@ pub const OPERATORS_MAX: u64 = 1_000;
 
 const ADD: Sql = Sql::both(
     "insert into operator_tokens (name, hash, classes, created_at, expires_at)
-     select $1, $2, $3, $4, $5 where (select count(*) from operator_tokens) < $6
+     select $1, $2, $3, $4, $5 where (select count(*) from operator_tokens) < $6 and not exists (select 1 from modders where name = $1)
      on conflict do nothing",
 );
 
-const FIND: Sql = Sql::both("select name from operator_tokens where name = $1");
+const FIND: Sql =
+    Sql::both("select name from operator_tokens where name = $1 union all select name from modders where name = $1");
 
 const LIST: Sql = Sql::both("select name, hash, classes, created_at, expires_at from operator_tokens");
 
@@ -43,7 +44,7 @@ impl OperatorRow {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OperatorAdded {
     Added,
-    /// A token has this name, even if it has expired.
+    /// A token has this name, even if it has expired, or a modder has it.
     Taken,
     /// There are [`OPERATORS_MAX`] tokens.
     TooMany,

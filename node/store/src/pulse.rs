@@ -84,6 +84,7 @@ macro_rules! pulse {
                 "select sum(2 * epoch + case status when 'running' then 1 else 0 end) from matches
                  where kind = 'zone' and ended_at is null and owner_generation > 0"
             ),
+            sign!(131072, "mods", "select mark from mod_state"),
             sign!(16384, "releases", "select mark from release_state"),
             sign!(32, "content", "select last from content_state"),
             sign!(

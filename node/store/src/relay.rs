@@ -121,6 +121,7 @@ served! {
     sweep_old_tickets_served sweep_parties_served sweep_relations_served sweep_tickets_served sweep_tokens_served
     take_over_unleased_served tickets_of_served turn_jobs_served unlink_credentials_served use_tickets_served view_channel_served
     write_audit_served write_claim_served write_content_served write_off_served write_pin_served write_players_served
+    change_mod_served change_modder_served erase_mod_rows_served join_mods_served joined_among_served put_mod_served remove_mod_versions_served
     discard_parked_served park_matches_served
     count_sleepers_of_served note_wake_failure_served played_matches_served read_sleepers_served sleep_matches_served
     read_sleeper_state_served reincarnate_sleeper_served rouse_sleepers_of_served

@@ -37,7 +37,12 @@ pub struct ScheduleStep {
 }
 
 const LIST: Sql = Sql::both(
-    "select module, name, rule, done_until, (select now_ms from clock) as now_ms from schedules order by module, name",
+    "select module, name, rule, done_until, (select now_ms from clock) as now_ms from schedules where module not like '%.%'
+     order by module, name",
+);
+
+const LIST_OF: Sql = Sql::both(
+    "select module, name, rule, done_until, (select now_ms from clock) as now_ms from schedules where module = $1",
 );
 
 /// Also keeps a publication, and other nodes' changes of the module's schedules, waiting.
@@ -70,8 +75,17 @@ const ADVANCE: Sql =
 
 #[boxed]
 impl Store {
+    /// Those of the game.
     pub async fn list_schedules(&self) -> Result<Vec<ScheduleRow>, StoreError> {
-        let rows = self.read("read_jobs", &LIST, args![]).await?;
+        self.read_schedules(&LIST, args![]).await
+    }
+
+    pub async fn schedules_of(&self, module: &str) -> Result<Vec<ScheduleRow>, StoreError> {
+        self.read_schedules(&LIST_OF, args![module]).await
+    }
+
+    async fn read_schedules(&self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<ScheduleRow>, StoreError> {
+        let rows = self.read("read_jobs", sql, args).await?;
         let schedule = |row: &Row| {
             Ok(ScheduleRow {
                 module: row.get("module")?,

@@ -158,6 +158,13 @@ impl OpsClient {
         }
     }
 
+    /// Whether the token is a modder's, which has routes of its own.
+    pub fn is_modder(&self) -> bool {
+        self.token
+            .as_ref()
+            .is_some_and(|token| token.starts_with(rookery_admin::tokens::TOKEN_PREFIX))
+    }
+
     /// The URL that was given, with its scheme.
     pub fn address(&self) -> &str {
         &self.address.url
@@ -277,7 +284,12 @@ impl OpsClient {
         }
         let mut refusal: Refusal = serde_json::from_slice(answer.body()).map_err(|_| self.not_ours(path, &answer))?;
         if refusal.code == ErrorCode::UnknownType && self.address.url.starts_with("https:") {
-            let hint = "if this is the players' port, it serves only `rookery deploy`; other commands go through SSH, with --ops USER@HOST";
+            let hint = match self.is_modder() {
+                true => "the players' port serves modders only where the operator has set mods.public",
+                false => {
+                    "if this is the players' port, it serves only `rookery deploy`; other commands go through SSH, with --ops USER@HOST"
+                }
+            };
             refusal = refusal.with("hint", hint);
         }
         Err(OpsError::Refused(refusal))

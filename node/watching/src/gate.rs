@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use rookery_backend::Backend;
 use rookery_backend::gates::Seats;
+use rookery_mods::reach::Grant;
 use rookery_protocol::MatchId;
 use rookery_protocol::client::{JsonText, Payload, PayloadCodec, PlayerInfo};
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -39,6 +40,18 @@ pub(crate) async fn newest_delay_ms(hub: &Hub, row: &MatchRow, gate: &str) -> Re
             row.module
         );
         return Err(Refusal::new(ErrorCode::Forbidden, message));
+    }
+    let grant = if gate == "watch" {
+        Grant::Audience
+    } else {
+        Grant::Recordings
+    };
+    if hub.context().mods().of(&row.module).is_some_and(|of| !of.has(grant)) {
+        let reason = format!(
+            "nobody may {gate} matches of {}: the mod lacks the grant `{grant}`",
+            row.module
+        );
+        return Err(Refusal::new(ErrorCode::Forbidden, reason.as_str()).with("reason", reason));
     }
     Ok(manifest.watch_delay_ms())
 }

@@ -11,6 +11,7 @@ use serde_json::Value as Json;
 use super::function::{CounterMessage, FunctionMessage};
 use super::matches::{Departure, ListedMatch, MatchJoined, OwnMatch, PlayerInfo};
 use super::message::ServerMessage;
+use super::module::ModuleMessage;
 use super::msgpack;
 use super::payload::{Encoding, PayloadCodec, PayloadOut};
 use super::player::PlayerMessage;
@@ -178,6 +179,7 @@ impl ServerMessage {
             Self::Relation(said) => backend::relation(said, encoding, kind, id),
             Self::Notification(said) => backend::notification(said, encoding, kind, id),
             Self::Player(said) => backend::player(said, encoding, kind, id),
+            Self::Module(said) => backend::module(said, encoding, kind, id),
             Self::Region(said) => backend::region(said, encoding, kind, id),
             Self::Watch(said) => watch::watch(said, encoding, kind, id),
             Self::Replay(said) => watch::replay(said, encoding, kind, id),
@@ -250,6 +252,7 @@ impl ServerMessage {
             Self::Player(PlayerMessage::Renamed { .. }) => "player.renamed",
             Self::Player(PlayerMessage::Found { .. }) => "player.found",
             Self::Player(PlayerMessage::Places { .. }) => "player.places",
+            Self::Module(ModuleMessage::Listed { .. }) => "module.listed",
             Self::Region(RegionMessage::Listed { .. }) => "region.listed",
             Self::Watch(WatchMessage::Linked { .. }) => "watch.linked",
             Self::Watch(WatchMessage::Joined { .. }) => "watch.joined",

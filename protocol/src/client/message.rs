@@ -7,6 +7,7 @@ use super::channel::ChannelMessage;
 use super::function::{CounterMessage, FunctionMessage};
 use super::leaderboard::LeaderboardPage;
 use super::matches::{Departure, LastCommits, ListedMatch, MatchJoined, OwnMatch, PlayerInfo, Settlement};
+use super::module::ModuleMessage;
 use super::notification::NotificationMessage;
 use super::payload::PayloadOut;
 use super::player::PlayerMessage;
@@ -274,6 +275,7 @@ pub enum ServerMessage {
     Relation(RelationMessage),
     Notification(NotificationMessage),
     Region(RegionMessage),
+    Module(ModuleMessage),
     Watch(WatchMessage),
     Replay(ReplayMessage),
 }

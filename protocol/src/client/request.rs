@@ -7,6 +7,7 @@ use super::channel::ChannelRequest;
 use super::function::{CounterRequest, FunctionRequest};
 use super::leaderboard::LeaderboardRequest;
 use super::matches::JoinRole;
+use super::module::ModuleRequest;
 use super::notification::NotificationRequest;
 use super::payload::Payload;
 use super::player::PlayerRequest;
@@ -188,6 +189,7 @@ pub enum Request {
     Relation(RelationRequest),
     Notification(NotificationRequest),
     Region(RegionRequest),
+    Module(ModuleRequest),
     Watch(WatchRequest),
     Replay(ReplayRequest),
 }
@@ -222,6 +224,7 @@ impl Request {
             Self::Relation(_) => "relation",
             Self::Notification(_) => "notification",
             Self::Region(_) => "region",
+            Self::Module(_) => "module",
             Self::Watch(_) => "watch",
             Self::Replay(_) => "replay",
         }

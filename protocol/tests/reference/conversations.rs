@@ -198,6 +198,7 @@ fn family_lines(family: &str) -> (&'static str, Vec<Line>) {
             "Ana got a gift while she was away. She hears of it when her session opens:",
             backend::notifications(),
         ),
+        "module" => ("Ben looks for a mod, and plays it:", backend::modules()),
         "region" => (
             "Ana measures her round trip to each region before she queues:",
             backend::regions(),

@@ -36,6 +36,7 @@ pub(crate) const FAMILIES: [(&[&str], &str); 15] = [
     (&["relation", "friend", "block", "group"], "Relations"),
     (&["notification"], "Notifications"),
     (&["region"], "Regions"),
+    (&["module"], "Mods"),
     (&["watch", "replay"], "Audiences and replays"),
 ];
 

@@ -101,6 +101,11 @@ impl Manifest {
         accepts.is_none_or(|(_, value)| value.trim().eq_ignore_ascii_case("any"))
     }
 
+    /// Whether they also take those of mods. That must be stated.
+    pub fn accepts_mods(&self) -> bool {
+        self.value("accepts").is_some() && self.accepts_any()
+    }
+
     /// Whether a player whose inputs keep failing is removed, and not only slowed down.
     pub fn removes_failing_players(&self) -> bool {
         let asked = self.extra.iter().rfind(|(key, _)| key == "failing-players");
@@ -206,7 +211,8 @@ impl Manifest {
         self.value(key)?.parse().ok().filter(|ms| *ms > 0)
     }
 
-    fn value(&self, key: &str) -> Option<&str> {
+    /// The last value of a key in `extra`.
+    pub fn value(&self, key: &str) -> Option<&str> {
         let (_, value) = self.extra.iter().rfind(|(name, _)| name == key)?;
         Some(value.trim())
     }

@@ -18,6 +18,7 @@ use wasmtime::component::{Component, HasSelf, Linker};
 use super::accessor::{self, Layout, NotCapturable};
 use super::cache::Cache;
 use super::engine::Engine;
+use super::envelope;
 use super::give_way::GIVE_WAY_AFTER;
 use super::host::bindings::{self, MatchLogic, MatchLogicIndices};
 use super::host::{HostState, backend, tables};
@@ -108,6 +109,7 @@ const COPY_US_PER_MIB: u64 = 2_000;
 
 impl Module {
     pub(super) fn compile(engine: &Engine, bytes: &[u8], digest: Digest) -> Result<Module, ModuleError> {
+        let (modder, bytes) = envelope::open(bytes).map_or((None, bytes), |(modder, bytes)| (Some(modder), bytes));
         let Imports { is_synced, has_backend } = imports(bytes)?;
         // Cached code passed this check when it was compiled.
         if !engine.has_compiled(digest) {
@@ -143,7 +145,7 @@ impl Module {
             Ok(layout) => capture(&component, digest, &layout, &mut fresh)?,
             Err(reason) => Err(reason),
         };
-        let manifest: Manifest = fresh
+        let mut manifest: Manifest = fresh
             .call(|guest, store| guest.call_describe(store))
             .map_err(describe_error)?
             .into();
@@ -156,6 +158,9 @@ impl Module {
         let schema = is_synced.then(|| schema_of(&manifest).map_err(|fault| faults.push(fault)).ok());
         if !faults.is_empty() {
             return Err(ModuleError::Manifest(faults));
+        }
+        if let Some(modder) = modder {
+            manifest.name = format!("{modder}.{}", manifest.name);
         }
         let answer = is_interpreter.then(|| ask_stack(&mut fresh, &[]));
         Ok(Module {

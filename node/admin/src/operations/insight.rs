@@ -22,6 +22,10 @@ impl Operator {
     pub(super) async fn log_page(&self, target: &str, after_us: u64) -> Result<LogPage, Refusal> {
         // First, so that the lines of a match that is over by then are all there.
         let row = self.row(target).await?;
+        if let Some(modder) = rookery_protocol::mods::modder_of(&row.module) {
+            let message = format!("the match of a mod logs for its modder: see `rookery mod logs {modder}`");
+            return Err(Refusal::new(ErrorCode::MatchNotFound, message));
+        }
         let lines = logs::read(&self.parts.peers, self.parts.context.store(), row.id, after_us).await?;
         Ok(LogPage {
             id: row.id,

@@ -29,7 +29,16 @@ impl Caller {
     pub(super) fn name(&self) -> Arc<str> {
         match self {
             Self::Root => ROOT.into(),
+            Self::Named(holder) if self.modder().is_some() => format!("mod:{}", holder.name).into(),
             Self::Named(holder) => Arc::clone(&holder.name),
+        }
+    }
+
+    /// The name of the modder, if it is one.
+    pub(super) fn modder(&self) -> Option<&Arc<str>> {
+        match self {
+            Self::Named(Holder { name, classes, .. }) if classes.contains(&Class::Mod) => Some(name),
+            Self::Root | Self::Named(_) => None,
         }
     }
 
@@ -102,6 +111,21 @@ impl Access {
         if route.method != Method::GET && is_cross_origin(headers) {
             let message = "a page of another origin may change nothing; a reverse proxy must pass on `Host` or `X-Forwarded-Host`";
             return Err(Denial::new(OpsRefusal::Origin, message));
+        }
+        match (caller.modder(), route.need == Class::Mod.into()) {
+            (Some(_), false) => {
+                return Err(Denial::new(
+                    OpsRefusal::Class,
+                    "a token of the class mod uses only the routes below /v1/mod",
+                ));
+            }
+            (None, true) => {
+                return Err(Denial::new(
+                    OpsRefusal::Class,
+                    "this needs a modder's token: `rookery operator add NAME --class mod`",
+                ));
+            }
+            (Some(_), true) | (None, false) => {}
         }
         let Caller::Named(Holder { name, classes, .. }) = caller else {
             return Ok(());

@@ -33,6 +33,8 @@ pub enum Class {
     Erase,
     /// Deploys and rolls back releases. A token with it has no other class, and uses no other route.
     Release,
+    /// A modder's token: it publishes their own mods. It has no other class, and uses no other route.
+    Mod,
 }
 
 impl Class {
@@ -46,6 +48,7 @@ impl Class {
             Self::Deploy => "deploy",
             Self::Erase => "erase",
             Self::Release => "release",
+            Self::Mod => "mod",
         }
     }
 }
@@ -62,9 +65,9 @@ impl FromStr for Class {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let found = Self::ALL
             .into_iter()
-            .chain([Self::Release])
+            .chain([Self::Release, Self::Mod])
             .find(|class| class.as_str().eq_ignore_ascii_case(text.trim()));
-        found.ok_or("the classes are view, moderate, deploy, erase and release")
+        found.ok_or("the classes are view, moderate, deploy, erase, release and mod")
     }
 }
 
@@ -73,7 +76,7 @@ impl FromStr for Class {
 pub(super) enum Need {
     /// Not even a token.
     Nothing,
-    /// A valid token of any class but `release`.
+    /// A valid token of any class but `release` and `mod`.
     Token,
     Class(Class),
     /// `ops.token` itself.

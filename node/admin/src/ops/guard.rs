@@ -8,7 +8,9 @@ use axum::http::{Method, StatusCode};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Router};
-use rookery_base::metrics::Metrics;
+use rookery_auth::Rates;
+use rookery_base::metrics::{Metrics, RateClass};
+use rookery_config::Rate;
 use rookery_protocol::ErrorCode;
 use rookery_protocol::error::Refusal;
 use rookery_store::AuditRow;
@@ -24,9 +26,12 @@ const NO_ROUTE: &str = "(none)";
 
 /// The checks and records that all routes share.
 pub(super) struct Guard {
-    pub(super) access: Access,
-    pub(super) audit: Option<Arc<Audit>>,
-    pub(super) metrics: Arc<Metrics>,
+    access: Access,
+    audit: Option<Arc<Audit>>,
+    metrics: Arc<Metrics>,
+    /// Of each modder: reads, which ask all nodes, and changes, which fill the audit log.
+    modder_reads: Rates<Arc<str>>,
+    modder_changes: Rates<Arc<str>>,
 }
 
 /// A route behind the guard.
@@ -37,6 +42,38 @@ struct Guarded {
 }
 
 impl Guard {
+    pub(super) fn new(access: Access, audit: Option<Arc<Audit>>, metrics: Arc<Metrics>) -> Self {
+        let rates = |per_second, what| {
+            Rates::new(
+                Rate { per_second, burst: 200 },
+                what,
+                metrics.rate_limited(RateClass::Accounts),
+            )
+        };
+        Self {
+            access,
+            audit,
+            modder_reads: rates(10, "a modder's reads"),
+            modder_changes: rates(1, "a modder's changes"),
+            metrics,
+        }
+    }
+
+    /// Hands a request on as this caller's, unless it is a modder who asks too often.
+    pub(super) async fn pass(&self, caller: Caller, mut request: Request, next: Next) -> Response {
+        let rates = if request.method().is_safe() {
+            &self.modder_reads
+        } else {
+            &self.modder_changes
+        };
+        if let Some(Err(refusal)) = caller.modder().map(|modder| rates.admit(modder)) {
+            return Failure(refusal).into_response();
+        }
+        request.extensions_mut().insert(Author(caller.name()));
+        request.extensions_mut().insert(caller);
+        next.run(request).await
+    }
+
     /// Returns the router of a table. A caller without a valid token does not learn which paths exist.
     pub(super) fn protect<O: Send + Sync + 'static>(self, api: Api<O>) -> Router<Arc<O>> {
         let guard = Arc::new(self);
@@ -103,13 +140,9 @@ impl Guard {
 }
 
 async fn identify(State(guard): State<Arc<Guard>>, request: Request, next: Next) -> Response {
-    let (mut head, body) = request.into_parts();
+    let (head, body) = request.into_parts();
     match guard.access.identify(&head.headers).await {
-        Ok(caller) => {
-            head.extensions.insert(Author(caller.name()));
-            head.extensions.insert(caller);
-            next.run(Request::from_parts(head, body)).await
-        }
+        Ok(caller) => guard.pass(caller, Request::from_parts(head, body), next).await,
         Err(denial) => guard.deny(denial),
     }
 }

@@ -126,8 +126,9 @@ fn operation(route: &Route, requests: &mut SchemaGenerator, answers: &mut Schema
     }
     let (class, description) = match route.need {
         Need::Nothing => ("none", "Needs no token.".into()),
-        Need::Token => ("any", "Needs a token of any class but `release`.".into()),
+        Need::Token => ("any", "Needs a token of any class but `release` and `mod`.".into()),
         Need::Class(Class::Release) => ("release", "Needs the class `release` or `deploy`.".into()),
+        Need::Class(Class::Mod) => ("mod", "Needs a modder's token. Not even `ops.token` may use it.".into()),
         Need::Class(class) => (class.as_str(), format!("Needs the class `{class}`.")),
         Need::Root => ("root", "Needs `ops.token`.".into()),
     };

@@ -9,6 +9,7 @@ use axum::http::Method;
 use axum::{Extension, Json};
 use rookery_hosting::modules::unavailable;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::mods::{MODDER_LEN_MAX, is_modder_name};
 use rookery_store::{OPERATORS_MAX, OperatorAdded, OperatorRow};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::access::{Caller, ROOT};
 use super::api::{Api, Author, Class, Done, Need, Route};
 use super::failure::Answer;
+use super::mods;
 use super::operations::Operations;
 use super::request::{Node, read};
 use crate::tokens;
@@ -127,8 +129,21 @@ async fn list<O: Operations>(State(node): Node<O>) -> Answer<OperatorsView> {
 }
 
 async fn add<O: Operations>(State(node): Node<O>, body: Result<Bytes, BytesRejection>) -> Answer<NewOperator> {
-    let token = tokens::draw();
-    let row = row_of(read(body)?, &token)?;
+    let request: OperatorRequest = read(body)?;
+    let is_modder = request.classes.contains(&Class::Mod);
+    let token = tokens::draw(if is_modder {
+        rookery_mods::TOKEN_PREFIX
+    } else {
+        tokens::PREFIX
+    });
+    let row = row_of(request, &token)?;
+    if is_modder {
+        mods::give_token(&*node, &row).await?;
+        return Ok(Json(NewOperator {
+            operator: view(row),
+            token,
+        }));
+    }
     match node
         .store()?
         .add_operator(&row)
@@ -140,7 +155,10 @@ async fn add<O: Operations>(State(node): Node<O>, body: Result<Bytes, BytesRejec
             token,
         })),
         OperatorAdded::Taken => {
-            let message = format!("{} has a token: remove it first, or choose another name", row.name);
+            let message = format!(
+                "{} has a token or is a modder: remove the token first, or choose another name",
+                row.name
+            );
             Err(Refusal::new(ErrorCode::NameTaken, message).into())
         }
         OperatorAdded::TooMany => {
@@ -165,7 +183,10 @@ async fn remove<O: Operations>(State(node): Node<O>, name: Result<Path<String>, 
         .await
         .map_err(|error| unavailable(&error))?
     {
-        return Err(missing().into());
+        return match mods::revoke_token(&*node, &name).await? {
+            true => Ok(Json(Done {})),
+            false => Err(missing().into()),
+        };
     }
     if let Some(tokens) = node.tokens() {
         tokens.catch_up().await;
@@ -182,12 +203,21 @@ fn row_of(request: OperatorRequest, token: &str) -> Result<OperatorRow, Refusal>
         return wrong("name: ops.token is the name of the token that has all rights");
     }
     if request.classes.is_empty() {
-        return wrong("classes: at least one of view, moderate, deploy and erase, or release");
+        return wrong("classes: at least one of view, moderate, deploy and erase, or release, or mod");
+    }
+    for alone in [Class::Release, Class::Mod] {
+        if request.classes.contains(&alone) && request.classes.iter().any(|class| *class != alone) {
+            return wrong(&format!(
+                "classes: a token of the class {alone} has no other, since it may be used at the public port"
+            ));
+        }
+    }
+    if request.classes.contains(&Class::Mod) && !is_modder_name(&name) {
+        return wrong(&format!(
+            "name: a modder has up to {MODDER_LEN_MAX} ASCII letters, digits, _ and -, with which the names of their mods begin"
+        ));
     }
     let is_for_releases = request.classes.contains(&Class::Release);
-    if is_for_releases && request.classes.iter().any(|class| *class != Class::Release) {
-        return wrong("classes: a token of the class release has no other, since it may be used at the public port");
-    }
     let created_at = tokens::unix_ms();
     if request.expires_at.is_some_and(|at| at <= created_at || at > EXPIRY_MAX) {
         return wrong("expires_at: a time in the future and before the year 10000, in Unix milliseconds");

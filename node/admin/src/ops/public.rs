@@ -1,6 +1,6 @@
-//! The routes of releases on the client listener (`releases.public`).
+//! The routes of releases and of modders on the client listener (`releases.public`, `mods.public`).
 //!
-//! Invariant: a request gets further, and has its body read, only over TLS and with a token of the class `release`. Neither `ops.token`
+//! Invariant: a request gets further, and has its body read, only over TLS and with a token of the route's own class. Neither `ops.token`
 //! nor being on this machine counts here, and a token of another class looks like an unknown one.
 
 use std::net::{IpAddr, SocketAddr};
@@ -17,44 +17,56 @@ use rookery_config::Config;
 use rookery_gateway::http::Encrypted;
 
 use super::access::{Access, Caller, Denial, bearer, denial_of};
-use super::api::Author;
+use super::api::Class;
 use super::guard::Guard;
 use super::operations::Operations;
-use super::releases;
+use super::{mods, releases};
 use crate::tokens::{NoHolder, Tokens};
 
 const NEEDS_TLS: &str = "the public port takes deploys only over TLS: use https, and behind a proxy name it in \
                          listen.trusted_proxies and have it send X-Forwarded-Proto";
-const NEEDS_TOKEN: &str =
-    "the public port needs a valid token of the class release: `rookery operator add NAME --class release`";
 
 struct PublicAccess {
     guard: Arc<Guard>,
     tokens: Arc<Tokens>,
+    /// `release` or `mod`.
+    class: Class,
     /// Counts unknown tokens alone, so that nobody who shares an author's address can lock them out.
     guesses: Rates<IpAddr>,
 }
 
-/// The routes for the client listener. There are none unless `releases.public` is set.
+/// The routes for the client listener. There are none unless `releases.public` or `mods.public` is set.
 pub fn routes<O: Operations>(operations: &Arc<O>, metrics: &Arc<Metrics>, config: &Config) -> Router {
-    let Some(tokens) = operations.tokens().filter(|_| config.releases.public) else {
+    let Some(tokens) = operations.tokens() else {
         return Router::new();
     };
-    let guard = Arc::new(Guard {
-        access: Access::new(None, Some(Arc::clone(tokens))),
-        audit: operations.audit().cloned(),
-        metrics: Arc::clone(metrics),
-    });
-    let (_, routes) = guard.routers(releases::api());
-    let limited = metrics.rate_limited(RateClass::Accounts);
-    let access = PublicAccess {
-        guard,
-        tokens: Arc::clone(tokens),
-        guesses: Rates::new(config.limits.accounts, "limits.accounts", limited),
+    let access = Access::new(None, Some(Arc::clone(tokens)));
+    let guard = Arc::new(Guard::new(access, operations.audit().cloned(), Arc::clone(metrics)));
+    let served = [
+        config.releases.public.then(|| (Class::Release, releases::api())),
+        config.mods.public.then(|| (Class::Mod, mods::own::api())),
+    ];
+    let of_class = |(class, api)| {
+        let access = PublicAccess {
+            guard: Arc::clone(&guard),
+            tokens: Arc::clone(tokens),
+            class,
+            guesses: Rates::new(
+                config.limits.accounts,
+                "limits.accounts",
+                metrics.rate_limited(RateClass::Accounts),
+            ),
+        };
+        let (_, routes) = guard.routers(api);
+        routes
+            .route_layer(from_fn_with_state(Arc::new(access), identify))
+            .with_state(Arc::clone(operations))
     };
-    routes
-        .route_layer(from_fn_with_state(Arc::new(access), identify))
-        .with_state(Arc::clone(operations))
+    served
+        .into_iter()
+        .flatten()
+        .map(of_class)
+        .fold(Router::new(), Router::merge)
 }
 
 async fn identify(
@@ -63,13 +75,9 @@ async fn identify(
     request: Request,
     next: Next,
 ) -> Response {
-    let (mut head, body) = request.into_parts();
+    let (head, body) = request.into_parts();
     match access.caller(&head, client.ip()).await {
-        Ok(caller) => {
-            head.extensions.insert(Author(caller.name()));
-            head.extensions.insert(caller);
-            next.run(Request::from_parts(head, body)).await
-        }
+        Ok(caller) => access.guard.pass(caller, Request::from_parts(head, body), next).await,
         Err(denial) => access.guard.deny(denial),
     }
 }
@@ -79,13 +87,28 @@ impl PublicAccess {
         if head.extensions.get::<Encrypted>().is_none() {
             return Err(Denial::new(OpsRefusal::Origin, NEEDS_TLS));
         }
-        let unknown = || Denial::new(OpsRefusal::Token, NEEDS_TOKEN);
+        let (class, is_for_mods) = (self.class, self.class == Class::Mod);
+        let unknown = || {
+            let message = format!(
+                "the public port needs a valid token of the class {class}: `rookery operator add NAME --class {class}`"
+            );
+            Denial::new(OpsRefusal::Token, message)
+        };
         let token = bearer(&head.headers).ok_or_else(unknown)?;
-        if !self.tokens.has_release_token(token) {
+        let is_known = if is_for_mods {
+            self.tokens.has_mod_token(token)
+        } else {
+            self.tokens.has_release_token(token)
+        };
+        if !is_known {
             let guessed = self.guesses.admit(&rate_limit_key(client));
             guessed.map_err(|refusal| Denial(OpsRefusal::Token, refusal))?;
         }
-        match self.tokens.release_holder(token).await {
+        let holder = match is_for_mods {
+            true => self.tokens.modder_of(token).await,
+            false => self.tokens.release_holder(token).await,
+        };
+        match holder {
             Ok(holder) => Ok(Caller::Named(holder)),
             Err(NoHolder::Unknown) => Err(unknown()),
             Err(why @ (NoHolder::Expired | NoHolder::Unchecked)) => Err(denial_of(why)),

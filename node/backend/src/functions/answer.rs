@@ -7,6 +7,7 @@
 
 use bytes::Bytes;
 use rookery_boxed::boxed;
+use rookery_config::Quota;
 use rookery_protocol::SessionId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_rules::answers::{Asker, Ending, Failed, Origin};
@@ -16,7 +17,7 @@ use rookery_runtime::wasm::module::digest_of;
 use rookery_store::{Commit, CommitKey, Committed, Receipt, op};
 
 use super::call::PLAYERS_KEYS_FOR_MS;
-use super::{Call, CallError, Caller, busy};
+use super::{Call, CallError, Caller, busy, of_mods};
 use crate::Backend;
 
 /// No module or function has a longer name.
@@ -27,6 +28,9 @@ const REOPENED_MAX: usize = 3;
 
 /// A player at the default limit of receipts gets room for another one in about three seconds.
 const RECEIPT_RETRY_MS: u64 = 4_000;
+
+/// What a receipt takes in the database beside its answer.
+const RECEIPT_BYTES: u64 = 256;
 
 /// The answer of a function.
 #[derive(serde::Serialize, serde::Deserialize)]
@@ -99,7 +103,9 @@ impl<'a> CallKey<'a> {
     pub(super) fn add_to(&self, commit: &mut Commit) {
         let config = &self.backend.context.config().backend;
         commit.keys.insert(0, self.key.clone());
-        commit.receipt_limit = matches!(self.asker, Asker::Player(_)).then(|| ReceiptLimit {
+        // The receipts of a mod count against its own quota.
+        let is_limited = matches!(self.asker, Asker::Player(_)) && self.backend.running_mod(self.module).is_none();
+        commit.receipt_limit = is_limited.then(|| ReceiptLimit {
             bytes: config.receipts_per_player.bytes(),
             keep_ms: PLAYERS_KEYS_FOR_MS.min(config.keys_for.as_millis() as u64),
         });
@@ -166,6 +172,15 @@ impl<'a> CallKey<'a> {
             String::new(),
             self.backend.context.unix_ms(),
         );
+        if let Some(of) = self.backend.running_mod(self.module) {
+            let (Receipt::Data(text) | Receipt::Refused(text)) = &receipt else {
+                unreachable!("only the commit of a match has results");
+            };
+            of.modder().charge(Quota::Operations, 1);
+            of.charge_bytes(text.len());
+            of.admit_bytes(RECEIPT_BYTES + text.len() as u64)
+                .map_err(|reached| of_mods::limited(&reached))?;
+        }
         commit.player = self.call.caller.player().map(|player| player.id);
         commit.receipt = Some(receipt);
         self.add_to(&mut commit);

@@ -8,6 +8,7 @@ use tokio::sync::{Mutex, Semaphore};
 use tokio::time::Instant;
 
 use super::loaded::LoadedModules;
+use super::of_mods::ModShare;
 use super::turns::Turns;
 
 /// The calls that may wait or run on a node; further ones are answered `unavailable`.
@@ -28,6 +29,7 @@ pub(crate) struct Calls {
     pub(super) modules: LoadedModules,
     pub(super) locker: Locker,
     pub(super) limits: Limits,
+    pub(super) of_mods: ModShare,
 }
 
 impl Calls {
@@ -38,6 +40,7 @@ impl Calls {
             turns: Arc::default(),
             modules: LoadedModules::default(),
             locker: Locker::default(),
+            of_mods: ModShare::default(),
             limits: rookery_hosting::start_record::limits(config),
         }
     }

@@ -50,7 +50,7 @@ pub(super) struct Share {
 
 type Known = (Digest, Arc<Declared>, Arc<Shares>);
 
-/// By the modules' names, whose number is bounded by `limits.modules`.
+/// By the modules' names, whose number is bounded by `limits.modules` and the modders' quotas.
 #[derive(Default)]
 pub(super) struct LoadedModules(Mutex<HashMap<String, Known>>);
 
@@ -61,7 +61,10 @@ impl LoadedModules {
         if let Some((name, digest)) = name.split_once('@').filter(|_| call.gate().is_some())
             && let Ok(digest) = digest.parse()
         {
-            let module = modules.load(digest, Purpose::RunningMatch).await.map_err(error_of)?;
+            let module = modules
+                .load_of(name, digest, Purpose::RunningMatch)
+                .await
+                .map_err(error_of)?;
             return Ok(self.loaded(name.to_owned(), module));
         }
         // An earlier version may have the fault that the current one has mended.
@@ -71,7 +74,9 @@ impl LoadedModules {
         }
         let has_it = |declared: &Declared| call.is_declared_in(declared);
         let published = modules.resolve_with(name, &has_it).await.map_err(error_of)?;
-        let module = modules.load(published.row.digest, Purpose::NewMatch).await;
+        let module = modules
+            .load_of(&published.row.name, published.row.digest, Purpose::NewMatch)
+            .await;
         Ok(self.loaded(published.row.name, module.map_err(error_of)?))
     }
 
@@ -132,7 +137,7 @@ impl Default for Share {
 
 fn error_of(refusal: Refusal) -> CallError {
     match refusal.code {
-        ErrorCode::Unavailable => CallError::Unavailable(refusal),
+        ErrorCode::Unavailable | ErrorCode::RateLimited => CallError::Unavailable(refusal),
         _ => CallError::NotFound(refusal),
     }
 }

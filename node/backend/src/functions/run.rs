@@ -12,6 +12,9 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use rookery_base::share::{self, Payer};
+use rookery_config::Quota;
+use rookery_hosting::mods;
+use rookery_mods::Mod;
 use rookery_rules::commit::BadEnd;
 use rookery_rules::read_only;
 use rookery_runtime::matches::event::TrapKind;
@@ -22,7 +25,7 @@ use tokio::sync::Notify;
 
 use super::answer::CallKey;
 use super::loaded::{Loaded, Share};
-use super::{Call, CallError, Caller, Log, busy};
+use super::{Call, CallError, Caller, Log, busy, of_mods};
 use crate::Backend;
 use crate::requests::{Fault, Way, answer_json};
 
@@ -53,6 +56,8 @@ pub(super) struct Runs<'a> {
     call: &'a Call,
     loaded: &'a Loaded,
     share: Arc<Share>,
+    /// Set for the function of a mod.
+    pub(super) of: Option<Mod>,
     key: &'a CallKey<'a>,
     /// The store was not asked for the key yet.
     may_be_repeat: bool,
@@ -87,14 +92,22 @@ impl<'a> Runs<'a> {
         loaded: &'a Loaded,
         key: &'a CallKey<'a>,
     ) -> Result<Self, CallError> {
+        let (json, of) = (
+            call.json(&loaded.declared)?.into(),
+            backend.context.mods().of(&loaded.name),
+        );
+        if let (Some(of), Some(player)) = (&of, call.caller.player()) {
+            of.note_joined(player.id);
+        }
         Ok(Self {
+            of,
             backend,
             call,
             loaded,
             share: loaded.share(call),
             key,
             may_be_repeat: true,
-            json: call.json(&loaded.declared)?.into(),
+            json,
             seed: rand::random(),
             outside: BTreeMap::new(),
             goes_outside: Arc::default(),
@@ -103,6 +116,10 @@ impl<'a> Runs<'a> {
 
     /// Runs the function once. Only the last run's lines stay in the log.
     pub(super) async fn run(&mut self, log: &mut Log) -> Result<Verdict, CallError> {
+        if let Some(of) = self.of.clone() {
+            let _places = self.backend.calls.of_mods.begin(&of).await?;
+            return self.run_once(log, false).await;
+        }
         share::begin().await.map_err(CallError::Unavailable)?;
         let _instance = self.share.instances.take().await;
         let may_be_brief = !self.share.is_slow(self.backend.context.now_ms());
@@ -116,8 +133,20 @@ impl<'a> Runs<'a> {
 
     async fn run_once(&mut self, log: &mut Log, may_be_brief: bool) -> Result<Verdict, CallError> {
         log.clear();
-        let (limits, at_ms) = (self.backend.calls.limits.clone(), self.backend.context.unix_ms());
-        let mut run = Box::new(Run::new(&self.loaded.module, limits, self.seed, at_ms)?);
+        let (calls, seed, at_ms) = (&self.backend.calls, self.seed, self.backend.context.unix_ms());
+        let mut run = Box::new(match &self.of {
+            None => Run::new(&self.loaded.module, calls.limits.clone(), seed, at_ms)?,
+            Some(of) => {
+                let (module, limits) = (
+                    self.loaded.module.clone(),
+                    mods::limits(self.backend.context.config(), of),
+                );
+                calls
+                    .of_mods
+                    .work(of, move || Run::new(&module, limits, seed, at_ms))
+                    .await??
+            }
+        });
         let (mut inputs, mut spent) = (vec![Input::Call(Arc::clone(&self.json))], Spent::default());
         loop {
             let progress;
@@ -126,7 +155,9 @@ impl<'a> Runs<'a> {
                 Progress::Asks(asked) => asked,
                 Progress::Over(json) => {
                     // The caller need not wait until the instance is reset.
-                    self.backend.context.spawn(async move { run.retire() });
+                    if self.of.is_none() {
+                        self.backend.context.spawn(async move { run.retire() });
+                    }
                     let commit = Box::new(self.verdict(&json, at_ms, spent.seen)?);
                     if self.call.due_ms().is_some() {
                         self.backend.backlog.admit(&self.backend.context, &commit).await?;
@@ -163,6 +194,8 @@ impl<'a> Runs<'a> {
         };
         let (run, progress, lines) = if is_brief {
             work()
+        } else if let Some(of) = &self.of {
+            self.backend.calls.of_mods.work(of, work).await?
         } else {
             let thread = share.threads.take().await;
             let done = tokio::task::spawn_blocking(move || (work(), thread).0).await;
@@ -184,7 +217,7 @@ impl<'a> Runs<'a> {
             return Err(CallError::failed(TrapKind::HostCalls, message));
         }
         let (backend, module) = (self.backend, self.loaded.name.as_str());
-        let mut performing = Vec::new();
+        let (mut performing, of) = (Vec::new(), self.of.as_ref());
         let (due_ms, is_read_only) = (self.call.due_ms(), self.call.is_read_only());
         for (request, json) in asked {
             let id = (Way::of(&json) == Way::Outside).then(|| spent.id_of(self.key.of_commit(), &json));
@@ -194,6 +227,9 @@ impl<'a> Runs<'a> {
             }
             performing.push(async move {
                 let mut seen = Vec::new();
+                if let Some(of) = of {
+                    of_mods::pace(of, &[Quota::Operations]).await?;
+                }
                 let answer = match (known, &id) {
                     (Some(known), _) => known,
                     (None, Some(_)) if is_read_only => answer_json(Err(read_only::rejection(&json))),
@@ -201,7 +237,7 @@ impl<'a> Runs<'a> {
                     (None, None) => match backend.read_for(module, &json, due_ms, &mut seen).await {
                         Ok(result) => answer_json(Ok(result)),
                         Err(Fault::Rejected(rejection)) => answer_json(Err(rejection)),
-                        Err(Fault::Store(error)) => return Err(error),
+                        Err(Fault::Store(error)) => return Err(CallError::from(error)),
                     },
                 };
                 Ok((request, answer, id, seen))

@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::StatusCode;
+use rookery_config::Quota;
+use rookery_protocol::MatchId;
 use rookery_protocol::client::JsonText;
 use rookery_protocol::error::ErrorCode;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
@@ -20,12 +22,27 @@ const SIGNAL_WITHIN: Duration = Duration::from_secs(10);
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(6 * 3_600);
 
 pub(super) async fn attempt(backend: &Arc<Backend>, job: &JobRow) -> Outcome {
+    let of = match backend.context.mods().of_stored(&job.module).await {
+        Ok(of) => of,
+        Err(error) => return Outcome::Again(error.to_string()),
+    };
+    if let Some(of) = &of {
+        if let Err(refusal) = of.check_runs() {
+            return Outcome::Refused(refusal.message);
+        }
+        // Without a wait: other modders' jobs need this place.
+        if let Some((rest, reached)) = of.modder().rest(&[Quota::Operations, Quota::Cpu]) {
+            return Outcome::NotBefore(reached.message, rest.as_millis() as u64);
+        }
+        of.modder().charge(Quota::Operations, 2);
+    }
     match &job.target {
         JobTarget::Function { name } => call(backend, job, name).await,
         JobTarget::Webhook { endpoint, event, path } => {
             let webhook = Webhook {
                 id: &job.id,
                 module: &job.module,
+                is_of_server: is_of_server(job, event),
                 endpoint,
                 event,
                 path: path.as_deref(),
@@ -34,8 +51,19 @@ pub(super) async fn attempt(backend: &Arc<Backend>, job: &JobRow) -> Outcome {
             };
             send(backend, webhook).await
         }
-        JobTarget::Signal { target } => signal(backend, job, target).await,
+        JobTarget::Signal { target } => match of {
+            // A mod's own names have its prefix, and no text of an id is a name.
+            Some(of) if target.parse::<MatchId>().is_err() => {
+                signal(backend, job, &of.own_name("signal", target)).await
+            }
+            Some(_) | None => signal(backend, job, target).await,
+        },
     }
+}
+
+/// Whether the server has made a webhook. The id of `match.ended` has hyphens, and that of a commit's webhook has none.
+fn is_of_server(job: &JobRow, event: &str) -> bool {
+    job.module.is_empty() || event == MATCH_ENDED && job.id.contains('-')
 }
 
 async fn call(backend: &Arc<Backend>, job: &JobRow, name: &str) -> Outcome {
@@ -61,7 +89,16 @@ async fn call(backend: &Arc<Backend>, job: &JobRow, name: &str) -> Outcome {
 }
 
 async fn send(backend: &Backend, webhook: Webhook<'_>) -> Outcome {
-    let name = webhook.endpoint;
+    let (name, event) = (webhook.endpoint, webhook.event.trim());
+    if !webhook.is_of_server
+        && [MATCH_ENDED, PLAYER_ERASED]
+            .iter()
+            .any(|own| own.eq_ignore_ascii_case(event))
+    {
+        return Outcome::Refused(format!(
+            "only the server sends the type {event}: give the webhook another one"
+        ));
+    }
     let error = match backend.endpoints.send(webhook).await {
         Ok(Reply { status, .. }) if status.is_success() => return Outcome::Done,
         Ok(Reply { status, retry_after }) => {

@@ -152,7 +152,11 @@ impl Driver {
         });
         let (age_ms, mut lanes) = ((context.now_ms() - *read_ms) as i64, lanes.clone());
         lanes.iter_mut().for_each(|lane| lane.due_in_ms -= age_ms);
-        let late_ms = lanes.iter().map(|lane| -lane.due_in_ms).fold(0, i64::max);
+        let late_ms = lanes
+            .iter()
+            .filter(|lane| !super::is_of_modder(&lane.name))
+            .map(|lane| -lane.due_in_ms)
+            .fold(0, i64::max);
         context.metrics().jobs_late_s.set(late_ms / 1_000);
         Ok(if self.member.draining().is_ordered() {
             Vec::new()
@@ -184,6 +188,25 @@ impl Driver {
         let outcome = self.runner.ended(&job.id, outcome, rand::random());
         let metrics = self.backend.context.metrics();
         metrics.jobs_running.dec();
+        if let Some(of) = self.backend.context.mods().of(&job.module) {
+            let (name, fate) = (
+                job.target.name(),
+                if outcome == JobOutcome::Failed {
+                    "is dropped"
+                } else {
+                    "will be retried"
+                },
+            );
+            if outcome != JobOutcome::Done {
+                of.trouble(
+                    "",
+                    "job_failed",
+                    1,
+                    &format!("the {} {name} {fate}: {cause}", job.target.kind()),
+                );
+            }
+            return;
+        }
         metrics.job_attempt(outcome);
         if let JobTarget::Webhook { endpoint, .. } = &job.target
             && self.backend.context.config().endpoints.by_name.contains_key(endpoint)

@@ -1,14 +1,20 @@
 //! The request `create_match` of a function.
 
 use bytes::Bytes;
+use rookery_config::Quota;
 use rookery_hosting::create::CreateRequest;
+use rookery_mods::Mod;
 use rookery_protocol::client::Payload;
+use rookery_protocol::mods::prefixed;
 use rookery_store::{Json, Rejection, op};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
 
 use crate::Backend;
+
+/// What the row of a match costs a mod, from its creation to its deletion.
+const CREATING_OPERATIONS: u64 = 10;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -23,13 +29,25 @@ struct Asked {
 
 impl Backend {
     /// Creates a match of a module of the caller's namespace, also of one that only the server may create.
-    pub(super) async fn create_match(&self, caller: &str, json: &str) -> Result<String, Rejection> {
+    pub(super) async fn create_match(&self, caller: &str, of: Option<Mod>, json: &str) -> Result<String, Rejection> {
         let asked: Asked = op::read(json)?;
-        let (config, module) = (self.context.config(), asked.module.unwrap_or_else(|| caller.to_owned()));
+        // A mod knows itself without its prefix.
+        let is_own = |module: &String| {
+            of.as_ref()
+                .is_some_and(|of| prefixed(of.modder().name(), module) == caller)
+        };
+        let module = asked.module.filter(|module| !is_own(module));
+        let (config, module) = (self.context.config(), module.unwrap_or_else(|| caller.to_owned()));
         // The parameters of such a match may decide what it awards.
         if module.contains('@') || config.namespace(&module) != config.namespace(caller) {
             let message = "a function creates matches of its own module, and of those that share its namespace (modules.NAME.namespace)";
             return Err(Rejection::new("forbidden", message));
+        }
+        if let Some(of) = &of {
+            of.modder().charge(Quota::Operations, CREATING_OPERATIONS);
+            of.charge_bytes(json.len());
+            // Its record is counted when it is made.
+            of.admit_bytes(0)?;
         }
         let request = CreateRequest {
             module,

@@ -178,11 +178,11 @@ impl Published {
 }
 
 impl Declaration {
-    fn rule(&self) -> String {
+    pub(super) fn rule(&self) -> String {
         format!("{} {}", self.schedule.cron.trim(), self.schedule.zone_name())
     }
 
-    fn step(&self, row: &ScheduleRow, due_ms: Vec<u64>, until_ms: u64) -> ScheduleStep {
+    pub(super) fn step(&self, row: &ScheduleRow, due_ms: Vec<u64>, until_ms: u64) -> ScheduleStep {
         let name = self.schedule.job.clone();
         ScheduleStep {
             name: self.name.clone(),

@@ -26,6 +26,7 @@ const PATHS: &[(&str, &str)] = &[
     ("rookery_database", "rookery::base::store"),
     ("rookery_gateway", "rookery::players::gateway"),
     ("rookery_hosting", "rookery::hosting"),
+    ("rookery_mods", "rookery::mods"),
     ("rookery_load", "rookery::tools::load"),
     ("rookery_executor", "rookery::hosting::owner"),
     ("rookery_releases", "rookery::releases"),

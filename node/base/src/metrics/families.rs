@@ -1,10 +1,12 @@
 //! Registers metric families, and defines the buckets of their histograms.
 
-use prometheus::core::{Collector, Desc};
+use prometheus::core::{Collector, Desc, MetricVec, MetricVecBuilder};
 use prometheus::{
     Counter, CounterVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec,
     Opts, Registry,
 };
+
+use super::modules::{Prune, pruning};
 
 /// For calls of match logic: from one microsecond, an empty tick, to 100 ms, ten times the default budget.
 pub(super) const CALL_SECONDS: &[f64] = &[
@@ -30,6 +32,7 @@ pub(super) struct Families {
     pub(super) registry: Registry,
     /// The description and type of every family, needed for those without samples.
     pub(super) described: Vec<(Desc, &'static str)>,
+    pub(super) of_modules: Vec<Prune>,
 }
 
 impl Families {
@@ -38,6 +41,7 @@ impl Families {
         let mut families = Self {
             registry: Registry::new(),
             described: Vec::new(),
+            of_modules: Vec::new(),
         };
         let build_info = families.gauges(
             "rookery_build_info",
@@ -58,6 +62,16 @@ impl Families {
         family
     }
 
+    fn add_labelled<B: MetricVecBuilder + 'static>(
+        &mut self,
+        family: prometheus::Result<MetricVec<B>>,
+        kind: &'static str,
+    ) -> MetricVec<B> {
+        let family = self.add(family, kind);
+        self.of_modules.extend(pruning(&family));
+        family
+    }
+
     pub(super) fn counter(&mut self, name: &str, help: &str) -> IntCounter {
         self.add(IntCounter::new(name, help), "counter")
     }
@@ -68,11 +82,11 @@ impl Families {
     }
 
     pub(super) fn seconds_by(&mut self, name: &str, help: &str, labels: &[&str]) -> CounterVec {
-        self.add(CounterVec::new(Opts::new(name, help), labels), "counter")
+        self.add_labelled(CounterVec::new(Opts::new(name, help), labels), "counter")
     }
 
     pub(super) fn counters(&mut self, name: &str, help: &str, labels: &[&str]) -> IntCounterVec {
-        self.add(IntCounterVec::new(Opts::new(name, help), labels), "counter")
+        self.add_labelled(IntCounterVec::new(Opts::new(name, help), labels), "counter")
     }
 
     pub(super) fn counters_from(&mut self, name: &str, help: &str, label: &str, values: &[&str]) -> IntCounterVec {
@@ -98,7 +112,7 @@ impl Families {
     }
 
     pub(super) fn gauges(&mut self, name: &str, help: &str, labels: &[&str]) -> IntGaugeVec {
-        self.add(IntGaugeVec::new(Opts::new(name, help), labels), "gauge")
+        self.add_labelled(IntGaugeVec::new(Opts::new(name, help), labels), "gauge")
     }
 
     pub(super) fn gauges_from(&mut self, name: &str, help: &str, label: &str, values: &[&str]) -> IntGaugeVec {
@@ -114,7 +128,7 @@ impl Families {
 
     pub(super) fn histograms(&mut self, name: &str, help: &str, buckets: &[f64], label: &str) -> HistogramVec {
         let options = HistogramOpts::new(name, help).buckets(buckets.to_vec());
-        self.add(HistogramVec::new(options, &[label]), "histogram")
+        self.add_labelled(HistogramVec::new(options, &[label]), "histogram")
     }
 
     pub(super) fn histograms_from(

@@ -72,7 +72,11 @@ impl Project {
             }
             bundle.manifest.settings = split.text;
         }
-        let names = modules.iter().map(|path| self.build_module(path, &mut bundle));
+        let names = modules.iter().map(|path| {
+            let (name, component) = self.build_module(path)?;
+            bundle.add_module(&name, &component)?;
+            Ok(name)
+        });
         let names = names.collect::<anyhow::Result<Vec<_>>>()?;
         let maps = if self.sources { Maps::Shipped } else { Maps::LeftOut };
         let files = match (&self.page, Script::at(&self.dir)) {
@@ -91,6 +95,11 @@ impl Project {
         Ok(bundle)
     }
 
+    /// Whether an option names a part that only a release has.
+    pub(super) fn names_more_than_modules(&self) -> bool {
+        self.page.is_some() || self.config.is_some()
+    }
+
     pub(super) fn config(&self) -> anyhow::Result<Option<PathBuf>> {
         if self.config.is_some() {
             return Ok(self.config.clone());
@@ -106,8 +115,8 @@ impl Project {
         Ok(first)
     }
 
-    /// Builds and checks a module, and returns its name.
-    fn build_module(&self, path: &Path, bundle: &mut Bundle) -> anyhow::Result<String> {
+    /// Builds and checks a module, and returns its name and its component.
+    pub(super) fn build_module(&self, path: &Path) -> anyhow::Result<(String, Vec<u8>)> {
         let engine = script::engine()?;
         let read = |file: &Path| std::fs::read(file).with_context(|| format!("cannot read {}", file.display()));
         let component = match Script::at(path) {
@@ -135,7 +144,6 @@ impl Project {
             manifest.version,
             component.len().div_ceil(1024)
         );
-        bundle.add_module(&manifest.name, &component)?;
-        Ok(manifest.name.clone())
+        Ok((manifest.name.clone(), component))
     }
 }

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use rookery_base::metrics::ModuleMetrics;
+use rookery_mods::Tenancy;
 use rookery_protocol::NodeLife;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::HandedStream;
@@ -18,6 +19,8 @@ pub struct NewMatch {
     pub origin: Origin,
     pub config: RoomConfig,
     pub metrics: ModuleMetrics,
+    /// The place of a mod's match.
+    pub tenancy: Option<Tenancy>,
 }
 
 /// Where a match begins.

@@ -9,6 +9,7 @@ use std::time::Instant;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use rookery_cluster::directory::Tenure;
 use rookery_protocol::client::ListedMatch;
+use rookery_protocol::mods::is_marked;
 use rookery_protocol::peer::{Up, UpBody};
 use rookery_protocol::{Digest, MatchId, NodeLife};
 use tokio::sync::Notify;
@@ -154,6 +155,8 @@ impl Shard {
 pub(super) struct Threads {
     /// The ordinary ones. Each match has one of them for its home, and all that concerns the match goes through the home's inbox.
     homes: Vec<Arc<Shard>>,
+    /// So many of them are the game's. Those of mods follow.
+    game_homes: usize,
     /// The slow ones, for matches whose calls take long; see `worker/away.rs`.
     pub(super) slow: Vec<Arc<Shard>>,
     pub(super) slow_places: Mutex<SlowPlaces>,
@@ -172,11 +175,12 @@ pub(super) struct Threads {
 }
 
 impl Threads {
-    /// This many ordinary threads, one at least, and the slow ones.
-    pub(super) fn new(homes: usize) -> Self {
+    /// This many ordinary threads, one at least, those of mods, and the slow ones.
+    pub(super) fn new(homes: usize, of_mods: usize) -> Self {
         let slow_places = SlowPlaces::new(homes.max(1));
         Self {
-            homes: (0..homes.max(1)).map(|_| Arc::default()).collect(),
+            homes: (0..homes.max(1) + of_mods).map(|_| Arc::default()).collect(),
+            game_homes: homes.max(1),
             slow: (0..slow_places.threads()).map(|_| Arc::default()).collect(),
             slow_places: Mutex::new(slow_places),
             last_views: Mutex::default(),
@@ -198,8 +202,16 @@ impl Threads {
 
     /// The number of the match's home, which is also the number of its lane.
     pub(super) fn home_number(&self, match_id: MatchId) -> usize {
+        let (first, count) = match is_marked(match_id) && self.homes.len() > self.game_homes {
+            true => (self.game_homes, self.homes.len() - self.game_homes),
+            false => (0, self.game_homes),
+        };
         // The random half of the id.
-        (match_id.to_u128() as u64 % self.homes.len() as u64) as usize
+        first + (match_id.to_u128() as u64 % count as u64) as usize
+    }
+
+    pub(super) fn is_for_mods(&self, home: usize) -> bool {
+        home >= self.game_homes
     }
 
     pub(super) fn home_of(&self, match_id: MatchId) -> &Arc<Shard> {

@@ -119,6 +119,7 @@ pub(super) fn new_match(number: u64, module: &Module, metrics: &Metrics) -> NewM
     NewMatch {
         module: module.clone(),
         metrics: metrics.module(&start.module),
+        tenancy: None,
         origin: Origin::Start(Box::new(start)),
         config: RoomConfig::of_tests(life().name, 1),
     }

@@ -3,12 +3,13 @@
 //! Here are a pass, how a room is stepped, and how its results leave. The files of `worker/` have the other methods of [`Worker`]:
 //! `commands` (what a command does), `pausing` (frozen matches, and matches whose lease has lapsed), `giving_way` (calls that take long),
 //! `away` (matches that go to a slow thread, and come back), `replicating` (matches with a copy on another node), `writes` (effects, and
-//! the end after them), `steps` (inputs that wait for a tick, and wake nobody). `groups` says which matches tick together. `station` has the thread and the task that run a worker.
+//! the end after them), `steps` (inputs that wait for a tick, and wake nobody). `metering` charges mods. `groups` says which matches tick together. `station` has the thread and the task that run a worker.
 
 mod away;
 mod commands;
 mod giving_way;
 mod groups;
+mod metering;
 pub(super) mod owned;
 mod parking;
 mod pausing;
@@ -27,6 +28,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use rookery_config::Quota;
 use rookery_protocol::MatchId;
 use rookery_protocol::peer::{Down, DownFrame};
 use rookery_runtime::prefetch::Region;
@@ -35,6 +37,7 @@ use rookery_runtime::wasm::give_way::GIVE_WAY_AFTER;
 
 use self::away::{AWAY_FOR, Away};
 use self::groups::Groups;
+use self::metering::Meter;
 use self::owned::Owned;
 use self::station::Station;
 use self::tallies::Tallies;
@@ -188,6 +191,11 @@ impl Worker {
         }
     }
 
+    /// Whether its thread has a low priority, and exists only while it has matches: a slow one, or a home of mods.
+    fn is_low(&self) -> bool {
+        self.place.is_slow() || matches!(self.place, Place::Home(number) if self.threads.is_for_mods(number))
+    }
+
     /// Reads the clock. Its value stays the same until the next reading, so each call is measured from the end of the one before.
     fn read_clock(&mut self) {
         self.clock = self.clock_start.elapsed();
@@ -196,7 +204,7 @@ impl Worker {
     /// Makes a pass on the caller's thread while this worker's own thread sleeps: to wake that costs more than most calls of match logic take.
     /// False if the thread is to be woken: after a call or a new base that took long, with many commands, and on a slow thread.
     pub(super) fn pass_briefly(&mut self) -> bool {
-        let is_brief = !self.place.is_slow()
+        let is_brief = !self.is_low()
             && self.clock_start.elapsed() >= self.brief_from
             && self.shard.inbox.lock().len() <= BRIEF_COMMANDS;
         if !is_brief {
@@ -297,6 +305,7 @@ impl Worker {
                 Some(_) | None => continue,
             };
             owned.wake_us = None;
+            self.rest_in_debt(slot);
             self.apply_held(slot);
             let waits = |owned: &Owned| owned.is_paused(|| self.lease) || owned.is_blocked() || owned.is_leaving;
             if self.rooms[slot].as_deref().is_some_and(waits) {
@@ -362,7 +371,7 @@ impl Worker {
             .suspended_at_ms()
             .unwrap_or_else(|| owned.match_ms(began.as_micros() as u64));
         let mut effects = std::mem::take(&mut self.effects);
-        let work = owned.work();
+        let (work, meter) = (owned.work(), Meter::of(owned.tenancy.as_deref()));
         let result = self.giving_way(slot, &mut owned, |room| step(room, now_ms, &mut effects));
         let owned = self.rooms[slot].insert(owned);
         if !owned.dirty {
@@ -421,6 +430,10 @@ impl Worker {
             self.perform(slot, &mut effects);
         }
         self.effects = effects;
+        if let Some(meter) = meter {
+            self.charge(slot, meter);
+            self.rest_in_debt(slot);
+        }
         Some(result)
     }
 
@@ -480,6 +493,12 @@ impl Worker {
                 RoomEffect::Mail(_) | RoomEffect::Receipt { .. } | RoomEffect::Arrived { .. }
                     if owned.is_paused(|| self.fence.holds()) => {}
                 RoomEffect::Mail(message) => {
+                    if let Some(tenancy) = &owned.tenancy {
+                        tenancy
+                            .of()
+                            .modder()
+                            .charge(Quota::Traffic, rookery_protocol::peer::encode(&message).len() as u64);
+                    }
                     let number = message.number;
                     if self.callbacks.send_mail(*message) {
                         owned.room.mail_routed(number);
@@ -553,6 +572,17 @@ impl Worker {
     }
 
     fn flush_room(&mut self, slot: usize) {
+        let meter = self
+            .rooms
+            .get(slot)
+            .and_then(|owned| Meter::of(owned.as_ref()?.tenancy.as_deref()));
+        self.send_results(slot);
+        if let Some(meter) = meter {
+            self.charge(slot, meter);
+        }
+    }
+
+    fn send_results(&mut self, slot: usize) {
         // Before the frames: a player who hears that they have left must not be led back.
         if let Some(Some(owned)) = self.rooms.get_mut(slot)
             && let Some(holds) = owned.room.take_holds()

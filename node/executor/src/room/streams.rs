@@ -26,6 +26,8 @@ pub(super) struct Streams {
     all: Vec<Stream>,
     /// Until then the ring keeps what gateways have confirmed, too.
     keeps_outputs_until_ms: u64,
+    /// Of a mod's match: the [`Stream::weight`] of its frames since this was last taken.
+    pub(super) sent: u64,
 }
 
 impl Streams {
@@ -192,6 +194,9 @@ impl Streams {
             }
             if let Some(frame) = stream.take_frame(match_id, epoch, head) {
                 let prev = frame.prev;
+                if rookery_protocol::mods::is_marked(match_id) {
+                    self.sent += stream.weight(&frame);
+                }
                 if !send(stream.gateway(), frame) {
                     stream.refused(prev);
                 }

@@ -15,6 +15,9 @@ impl Logs {
     pub(crate) fn trouble(&self, match_id: MatchId, module: &str, occurrence: &Occurrence) {
         let Occurrence { kind, example, .. } = occurrence;
         self.context.metrics().match_troubled(module, *kind, occurrence.count);
+        if let Some(of) = self.context.mods().of(module) {
+            return of.trouble(&match_id.to_string(), kind.as_str(), occurrence.count, example);
+        }
         let mut waiting = self.waiting.lock();
         let (visitor, now_us) = (waiting.visitors.get(&match_id).copied(), self.context.unix_ms() * 1_000);
         let (entry, has_grown) = waiting

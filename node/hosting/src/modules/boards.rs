@@ -19,7 +19,7 @@ impl Modules {
         manifest.map(|manifest| self.boards_in(&manifest)).unwrap_or_default()
     }
 
-    pub(super) fn boards_in(&self, manifest: &Manifest) -> Definitions {
+    pub(crate) fn boards_in(&self, manifest: &Manifest) -> Definitions {
         let namespace = self.inner.rules.namespaces.get(&manifest.name);
         Definitions {
             namespace: namespace.unwrap_or(&manifest.name).clone(),

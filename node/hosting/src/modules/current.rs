@@ -4,6 +4,7 @@ use rookery_base::clock::boot_ms;
 use rookery_boxed::boxed;
 use rookery_protocol::Digest;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::mods::is_mod;
 use rookery_store::ModuleRow;
 
 use super::serving::{Code, Replaced, Version};
@@ -34,7 +35,8 @@ impl Modules {
         has_it: &(dyn Fn(&Declared) -> bool + Sync),
     ) -> Result<Published, Refusal> {
         let newest = self.resolve_newest(reference).await?;
-        if reference.contains('@') {
+        // No version stands in for a mod's newest.
+        if reference.contains('@') || is_mod(reference) {
             return Ok(newest);
         }
         let digest = self.choose(&newest.row);
@@ -56,7 +58,7 @@ impl Modules {
 
     /// Whether this node serves an older version of the name because it has yet to compile this one.
     pub async fn awaits(&self, name: &str, digest: Digest) -> bool {
-        if self.code(digest) != Code::Missing {
+        if is_mod(name) || self.code(digest) != Code::Missing {
             return false;
         }
         self.expect(name, digest);
@@ -65,7 +67,8 @@ impl Modules {
 
     /// Whether this node has yet to compile a version that no new match should wait for, even if it is a module's first.
     pub(crate) async fn lacks_slow(&self, name: &str, digest: Digest) -> bool {
-        self.code(digest) == Code::Missing
+        !is_mod(name)
+            && self.code(digest) == Code::Missing
             && (self.resolve_newest(&format!("{name}@{digest}")).await).is_ok_and(|it| it.row.bytes >= SLOW_BYTES)
     }
 

@@ -89,6 +89,18 @@ async fn look(modules: &Modules, ahead: &mut PrecompileQueue) -> Result<(), Erro
     let rows = rows.map_err(|error| unavailable(&error).code)?;
     let names: BTreeSet<&str> = rows.iter().map(|row| row.name.as_str()).collect();
     modules.inner.serving.lock().retain(|name| names.contains(name));
+    // A module that was published after the list was read may have matches already, and then it is compiled.
+    let compiled: BTreeSet<String> = modules
+        .compiled()
+        .values()
+        .filter_map(|cell| cell.get())
+        .filter(|module| module.is_shared())
+        .map(|module| module.manifest().name.clone())
+        .collect();
+    modules
+        .inner
+        .metrics
+        .retain_modules(&|name| names.contains(name) || compiled.contains(name));
     let heads = rows.iter().filter(|row| modules.trust(row).is_ok());
     let heads = heads.map(|row| Head {
         digest: row.digest,

@@ -53,6 +53,12 @@ impl Modules {
             let message = "give the module's name alone, and the version as `to`";
             return Err(Refusal::new(ErrorCode::BadMessage, message));
         }
+        if rookery_protocol::mods::is_mod(name) {
+            return Err(Refusal::new(
+                ErrorCode::BadMessage,
+                "this is a mod: its modder publishes the earlier version again",
+            ));
+        }
         let store = &self.inner.store;
         let not_found = |message: String| Refusal::new(ErrorCode::ModuleNotFound, message);
         let head = store.find_module(name).await.map_err(|error| unavailable(&error))?;

@@ -8,7 +8,7 @@
 //! A backup must be able to run what it has copies of. So the node plans with what it uses, and with a [`Reserve`] for the one owner of
 //! which it has most. With less and less room it first takes no new matches, then no new copies, and last it starts none of its copies.
 
-mod machine;
+pub(crate) mod machine;
 mod task;
 
 use parking_lot::Mutex;
@@ -118,6 +118,8 @@ struct Figures {
     /// What the snapshots for new backups take that were begun in the second up to this time.
     snapshot_bytes: u64,
     snapshots_until_ms: u64,
+    /// The matches of mods, which do not count against `limits.matches`.
+    of_mods: u64,
 }
 
 impl Figures {
@@ -127,9 +129,10 @@ impl Figures {
     }
 
     fn matches_max(&self) -> u64 {
+        let configured = self.configured.saturating_add(self.of_mods);
         match self.kernel_max {
-            u64::MAX => self.configured,
-            kernel_max => self.configured.min(kernel_max.saturating_sub(self.reserve.matches)),
+            u64::MAX => configured,
+            kernel_max => configured.min(kernel_max.saturating_sub(self.reserve.matches)),
         }
     }
 
@@ -235,6 +238,7 @@ impl Capacity {
             kernel_max: u64::MAX,
             kernel_last: u64::MAX,
             memory_max: None,
+            of_mods: 0,
             memory_used: 0,
             memory_idle: 0,
             cpu_max_milli: 1_000,

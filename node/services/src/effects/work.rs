@@ -6,6 +6,7 @@ use rookery_config::Service;
 use rookery_executor::executor::EffectOf;
 use rookery_hosting::commits;
 use rookery_hosting::recordings::notes::RecordingNote;
+use rookery_protocol::mods::is_mod;
 use rookery_protocol::{MatchId, PlayerId};
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_store::{Change, Committed, Expect, Line, Rejection, ValueChange, ValueKey, is_storable};
@@ -80,6 +81,12 @@ impl Effects {
         }
     }
 
+    /// Whether a name is a zone's, whether or not that runs, or has the prefix of a modder and is claimed by the game.
+    fn is_reserved(&self, module: &str, name: &str) -> bool {
+        let is_zone = name.contains('/') && self.backend.matches().world_rules().of(name).is_some();
+        is_zone || !is_mod(module) && self.context.mods().is_reserved(name)
+    }
+
     fn job(
         &self,
         (match_id, is_private): (MatchId, bool),
@@ -111,6 +118,7 @@ impl Effects {
                 limit,
             },
             Effect::Claim { name, .. } | Effect::Release { name } if !is_storable(&name) => return Err("refused"),
+            Effect::Claim { name, .. } if self.is_reserved(module, &name) => return Err("taken"),
             Effect::Claim { name, .. } => Job::Claim(name),
             Effect::Release { name } => Job::Release(name),
             Effect::ContentRead { collection, key, .. } => {
@@ -120,7 +128,14 @@ impl Effects {
             Effect::Say { channel, text } => {
                 served(Service::Chat)?;
                 let name = self.chat.check_line(match_id, &channel, &text).map_err(|error| {
-                    tracing::warn!(target = %match_id, module, %error, "what a match said was not written");
+                    match self.context.mods().of(module) {
+                        Some(of) => of.log(
+                            &match_id.to_string(),
+                            "warn",
+                            format!("what it said was not written: {error}"),
+                        ),
+                        None => tracing::warn!(target = %match_id, module, %error, "what a match said was not written"),
+                    }
                     "refused"
                 })?;
                 Job::Write(Change::Line(Line {

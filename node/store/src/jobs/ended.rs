@@ -6,6 +6,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use rookery_protocol::MatchId;
+use rookery_protocol::mods::is_mod;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
@@ -74,7 +75,9 @@ pub(crate) async fn enqueue_ended(transaction: &mut Transaction, over: &[MatchId
         let data = serde_json::to_string(&ended).expect("plain values");
         let ended = Ended { ended_at: 0, ..ended };
         let way = digest(&ended) >> 80;
-        let hears = |listener: &&EndListener| listener.modules.is_empty() || listener.modules.contains(&ended.module);
+        let hears = |listener: &&EndListener| {
+            listener.modules.is_empty() && !is_mod(&ended.module) || listener.modules.contains(&ended.module)
+        };
         for EndListener { endpoint, .. } in listeners.iter().filter(hears) {
             let job = NewJob {
                 module: ended.module.clone(),

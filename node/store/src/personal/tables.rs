@@ -141,6 +141,7 @@ pub const TABLES: &[Table] = &[
     table("board_scores", Some(&SCORES), &[
         rows!(Scores, "board_scores" by "rowid", "owner = $1", ["delete from board_scores"], " returning place"),
     ]),
+    table("mod_players", Some(&MODS), &[rows!(delete "mod_players" by "module, player" where "player = $1")]),
     table("receipt_accounts", None, &[rows!(delete "receipt_accounts" by "player" where "player = $1")]),
     table("commit_keys", Some(&ANSWERS), &[
         rows!(update "commit_keys" by "namespace, key" set "answer = '{\"data\":\"null\"}', player = null"
@@ -206,6 +207,9 @@ pub const TABLES: &[Table] = &[
     impersonal("group_sizes"),
     impersonal("leases"),
     impersonal("meta"),
+    impersonal("mod_state"),
+    impersonal("modders"),
+    impersonal("mods"),
     impersonal("module_heads"),
     impersonal("module_signatures"),
     impersonal("modules"),
@@ -379,6 +383,14 @@ pub const SCORES: Listing = listing(
      where owner = $1 and (namespace, board, period, bucket) > ($3, $4, $5, $6) order by namespace, board, period, bucket limit $2",
     &[Text("namespace"), Text("board"), Number("period"), Text("bucket")],
     &[Number("score"), Number("at"), Json("data")],
+);
+
+/// The mods that the player has joined, whose modders know their id and name.
+const MODS: Listing = listing(
+    "mods",
+    "select module from mod_players where player = $1 and module > $3 order by module limit $2",
+    &[Text("module")],
+    &[],
 );
 
 /// Only the answers that the player has got themselves.

@@ -37,6 +37,8 @@ pub enum Sign {
     Schedules,
     /// Changes whenever a release is activated or removed.
     Releases,
+    /// Rises with each change of a modder or a mod.
+    Mods,
     /// The last version of shared content.
     Content,
     /// A millisecond after the next job is due.
@@ -65,6 +67,7 @@ impl Sign {
             Self::Publications => (8, "publications"),
             Self::Schedules => (16, "schedules"),
             Self::Releases => (16384, "releases"),
+            Self::Mods => (131_072, "mods"),
             Self::Content => (32, "content"),
             Self::Jobs => (64, "jobs"),
             Self::Tickets => (128, "tickets"),

@@ -6,6 +6,7 @@ use super::{Field, Fields};
 use crate::client::fault::Fault;
 use crate::client::function::{CounterRequest, FunctionRequest};
 use crate::client::leaderboard::{LeaderboardQuery, LeaderboardRequest};
+use crate::client::module::ModuleRequest;
 use crate::client::notification::NotificationRequest;
 use crate::client::player::PlayerRequest;
 use crate::client::region::RegionRequest;
@@ -45,6 +46,10 @@ impl Fields<'_> {
             "player.current" => Request::Player(PlayerRequest::Current),
             "player.find" => Request::Player(PlayerRequest::Find {
                 name: self.text(Field::Name)?,
+            }),
+            "module.list" => Request::Module(ModuleRequest::List {
+                limit: self.limit()?,
+                cursor: self.maybe_text(Field::Cursor)?,
             }),
             "region.list" => Request::Region(RegionRequest::List),
             _ => match self.relation_request(kind)? {

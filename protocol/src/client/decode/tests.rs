@@ -422,6 +422,7 @@ fn as_raw(mut envelope: Envelope) -> Envelope {
         Request::Storage(_) | Request::World(_) | Request::Counter(_) | Request::Leaderboard(_) => {}
         Request::MatchAbort { .. } => {}
         Request::Player(_) | Request::Relation(_) | Request::Notification(_) | Request::Region(_) => {}
+        Request::Module(_) => {}
         Request::Watch(WatchRequest::Join { data, .. }) | Request::Replay(ReplayRequest::Open { data, .. }) => {
             raw(data)
         }

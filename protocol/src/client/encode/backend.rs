@@ -6,6 +6,7 @@ use super::{MapWriter, message, room_for};
 use crate::client::function::{CounterMessage, FunctionMessage};
 use crate::client::json_text::JsonText;
 use crate::client::leaderboard::{LeaderboardEntry, LeaderboardPage};
+use crate::client::module::ModuleMessage;
 use crate::client::msgpack;
 use crate::client::notification::{Notification, NotificationMessage};
 use crate::client::payload::Encoding;
@@ -141,6 +142,24 @@ pub(super) fn notification(
         }
         NotificationMessage::Marked { read } => map.unsigned("read", *read),
         NotificationMessage::Received { notification } => map.notification(notification),
+    })
+}
+
+pub(super) fn module(said: &ModuleMessage, encoding: Encoding, kind: &'static str, id: Option<i64>) -> Bytes {
+    let ModuleMessage::Listed { modules, cursor } = said;
+    message(encoding, 64 + 256 * modules.len(), kind, id, |map| {
+        map.list("modules", modules, |listed, out| {
+            out.map(|map| {
+                map.text("module", &listed.module);
+                map.text("modder", &listed.modder);
+                map.text("version", &listed.version);
+                map.text("title", &listed.title);
+                map.text("author", &listed.author);
+                map.text("description", &listed.description);
+                map.unsigned("players", listed.players.into());
+            });
+        });
+        map.maybe_text("cursor", cursor.as_deref());
     })
 }
 

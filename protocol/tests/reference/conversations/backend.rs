@@ -2,9 +2,9 @@
 
 use rookery_protocol::ErrorCode;
 use rookery_protocol::client::{
-    CounterMessage, FoundPlayer, FunctionMessage, JsonText, LeaderboardEntry, LeaderboardPage, Notification,
-    NotificationMessage, PlayerMessage, Region, RegionMessage, Relation, RelationKind, RelationMessage, RelationState,
-    ServerMessage,
+    CounterMessage, FoundPlayer, FunctionMessage, JsonText, LeaderboardEntry, LeaderboardPage, ListedModule,
+    ModuleMessage, Notification, NotificationMessage, PlayerMessage, Region, RegionMessage, Relation, RelationKind,
+    RelationMessage, RelationState, ServerMessage,
 };
 use rookery_protocol::error::Refusal;
 
@@ -119,6 +119,26 @@ pub(super) fn notifications() -> Vec<Line> {
             Some(1),
             ServerMessage::Notification(NotificationMessage::Marked { read: 4 }),
         ),
+    ]
+}
+
+pub(super) fn modules() -> Vec<Line> {
+    let modules = vec![ListedModule {
+        module: "ana.ctf".into(),
+        modder: "ana".into(),
+        version: "1.2.0".into(),
+        title: "Capture the flag".into(),
+        author: "Ana".into(),
+        description: "Two teams, two flags.".into(),
+        players: 6,
+    }];
+    vec![
+        client(r#"{"type":"module.list","id":1}"#),
+        Node(
+            Some(1),
+            ServerMessage::Module(ModuleMessage::Listed { modules, cursor: None }),
+        ),
+        client(r#"{"type":"match.quick","id":2,"module":"ana.ctf"}"#),
     ]
 }
 

@@ -17,6 +17,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use rookery_protocol::mods::is_marked;
 use rookery_protocol::{Digest, MatchId};
 use rookery_runtime::wasm::give_way::GIVE_WAY_AFTER;
 
@@ -67,6 +68,12 @@ impl Worker {
 
     /// Notes that a match is on a slow thread from now on. Returns its number.
     fn choose_slow(&mut self, match_id: MatchId, module: Digest) -> usize {
+        // All mods count as one module, so that they leave the other slow threads to the game.
+        let module = if is_marked(match_id) {
+            Digest([0xff; 32])
+        } else {
+            module
+        };
         let slow = self.threads.slow_places.lock().take(module);
         self.away.insert(match_id, Away::There(slow));
         slow

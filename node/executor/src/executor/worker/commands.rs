@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use rookery_base::metrics::ModuleMetrics;
+use rookery_mods::Tenancy;
+use rookery_mods::reach::Grant;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::Down;
 use rookery_protocol::peer::insight::HeldState;
@@ -13,6 +15,7 @@ use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::HostPart;
 
 use super::Worker;
+use super::metering::Meter;
 use super::owned::Owned;
 use super::versions::cannot_upgrade;
 use crate::executor::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, Seats, busy};
@@ -89,7 +92,13 @@ impl Worker {
             EachMatch::ContentChanged { collection, key } => {
                 // This is only a hint: a frozen match may miss it.
                 let has_read = |owned: &Owned| {
-                    owned.frozen.is_none() && owned.suspended_ms.is_none() && owned.room.has_read(collection)
+                    owned.frozen.is_none()
+                        && owned.suspended_ms.is_none()
+                        && owned.room.has_read(collection)
+                        && owned
+                            .tenancy
+                            .as_ref()
+                            .is_none_or(|tenancy| tenancy.of().has(Grant::Content))
                 };
                 if self.rooms[slot].as_deref().is_some_and(has_read) {
                     self.finish_and_step(slot, |room, now_ms, out| {
@@ -482,6 +491,7 @@ impl Worker {
             origin,
             config,
             metrics,
+            tenancy,
         } = new;
         let match_id = origin.start().match_id;
         if let Some(slot) = self.slot(match_id) {
@@ -507,7 +517,7 @@ impl Worker {
                     room.begin_copying();
                     room.set_releases([self.callbacks.replication().release_of(backup)]);
                 }
-                let slot = self.add_new(room, now_ms, metrics);
+                let slot = self.add_new(room, now_ms, metrics, tenancy);
                 if let Some(owned) = &mut self.rooms[slot] {
                     owned.first_backup = backup.map(Box::new);
                 }
@@ -516,7 +526,7 @@ impl Worker {
             }
             Origin::Woken(mut woken) => {
                 let now_ms = woken.room.game().part().now_ms();
-                let slot = self.add_new(woken.room, now_ms, metrics);
+                let slot = self.add_new(woken.room, now_ms, metrics, tenancy);
                 self.touch(slot);
                 self.perform(slot, &mut woken.effects);
                 return Ok(());
@@ -538,10 +548,12 @@ impl Worker {
             }
         };
         let is_from_image = from_image.is_some();
+        let meter = Meter::of(tenancy.as_ref());
         let game = match from_image {
             Some(image) => Match::from_base(&module, part, Some(image)),
             None => Match::restore(&module, part),
         };
+        meter.inspect(|meter| meter.charge(tenancy.as_ref()));
         let game = game.map_err(|failure| {
             if failure.is_system_error {
                 let message = "the node has no memory or mappings left for another match (vm.max_map_count)";
@@ -552,7 +564,7 @@ impl Worker {
             Refusal::new(ErrorCode::ModuleInvalid, "the match could not be created").with("reason", failure.message)
         })?;
         let now_ms = game.part().now_ms();
-        let slot = self.add_new(Room::new(game, config), now_ms, metrics);
+        let slot = self.add_new(Room::new(game, config), now_ms, metrics, tenancy);
         let started = self
             .finish_and_step(slot, |room, now_ms, out| match load {
                 None if is_from_image => {
@@ -573,7 +585,7 @@ impl Worker {
     }
 
     /// Adds a room that is new on this node. Its match's clock continues from `now_ms`.
-    fn add_new(&mut self, mut room: Room, now_ms: u64, metrics: ModuleMetrics) -> usize {
+    fn add_new(&mut self, mut room: Room, now_ms: u64, metrics: ModuleMetrics, tenancy: Option<Tenancy>) -> usize {
         if self.callbacks.is_recorded(room.game().module(), room.id()) {
             room.begin_tape();
         }
@@ -587,6 +599,7 @@ impl Worker {
             room.game().part().start().digest,
         );
         let mut owned = Owned::new(room, self.clock.as_micros() as u64, now_ms, tally);
+        owned.tenancy = tenancy.map(Box::new);
         if owned.room.pace_rule().is_some() && owned.room.game().part().human_count() == 0 {
             owned.phase = self.groups.join(owned.phase, self.clock);
         }

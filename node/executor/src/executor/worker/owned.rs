@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use rookery_base::metrics::ModuleMetrics;
 use rookery_cluster::directory::Tenure;
+use rookery_mods::Tenancy;
 use rookery_protocol::NodeLife;
 use rookery_protocol::client::ListedMatch;
 use rookery_protocol::peer::MatchView;
@@ -65,6 +66,8 @@ pub(super) struct Owned {
     pub(super) is_leaving: bool,
     /// Until when it stays on the slow thread; none once that thread has said that it may return.
     pub(super) away_until: Option<Duration>,
+    /// The place of a mod's match.
+    pub(super) tenancy: Option<Box<Tenancy>>,
 }
 
 /// A match on its way from one thread to another, with the metrics of its module.
@@ -98,6 +101,7 @@ impl Owned {
             tally,
             is_leaving: false,
             away_until: None,
+            tenancy: None,
         }
     }
 

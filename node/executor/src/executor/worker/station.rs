@@ -24,6 +24,8 @@ const SLOW_NICE: i32 = 10;
 /// Where a worker is between two passes.
 pub(in crate::executor) struct Station {
     place: Place,
+    /// See [`Worker::is_low`].
+    is_low: bool,
     shard: Arc<Shard>,
     worker: Mutex<Option<Box<Worker>>>,
     is_back: Condvar,
@@ -41,21 +43,23 @@ impl Station {
         let mut worker = Box::new(worker);
         let station = Arc::new(Self {
             place: worker.place,
+            is_low: worker.is_low(),
             shard: Arc::clone(&worker.shard),
             worker: Mutex::default(),
             is_back: Condvar::new(),
             running,
             tasks,
         });
-        if station.place.is_slow() {
-            station.put(worker);
+        if !station.place.is_slow() {
+            worker.begin_giving_way(Arc::downgrade(&station));
+        }
+        station.put(worker);
+        if station.is_low {
             station.shard.asleep.store(true, Ordering::Release);
             // For what was sent before.
             station.shard.wake_up.notify_one();
         } else {
-            worker.begin_giving_way(Arc::downgrade(&station));
-            station.put(worker);
-            station.start_thread()?;
+            station.start_thread(false)?;
         }
         station.start_task();
         Ok(())
@@ -93,7 +97,7 @@ impl Station {
             return self.shard.unpark();
         }
         *self.shard.thread.lock() = None;
-        if self.start_thread().is_err() {
+        if self.start_thread(false).is_err() {
             // The task tries again, and says why it fails.
             self.shard.wake_up.notify_one();
         }
@@ -126,7 +130,7 @@ impl Station {
                     continue;
                 }
             }
-            while let Err(error) = self.start_thread() {
+            while let Err(error) = self.start_thread(self.is_low) {
                 tracing::error!(
                     error = &error as &dyn std::error::Error,
                     "a thread for matches cannot be started"
@@ -137,18 +141,21 @@ impl Station {
         }
     }
 
-    /// Starts the worker's thread, unless it runs or the executor has stopped.
-    fn start_thread(self: &Arc<Self>) -> std::io::Result<()> {
+    /// Starts the worker's thread, unless it runs or the executor has stopped. It has the caller's priority unless it `lowers` that.
+    fn start_thread(self: &Arc<Self>, lowers: bool) -> std::io::Result<()> {
         let mut current = self.shard.thread.lock();
         if current.is_some() || self.is_stopped() {
             return Ok(());
         }
         let name = match self.place {
+            Place::Home(_) if self.is_low => "matches-mods".to_owned(),
             Place::Home(number) => format!("matches-{number}"),
             Place::Slow(_) | Place::Aside(_) => "matches-slow".to_owned(),
         };
         let station = Arc::clone(self);
-        let thread = std::thread::Builder::new().name(name).spawn(move || station.run())?;
+        let thread = std::thread::Builder::new()
+            .name(name)
+            .spawn(move || station.run(lowers))?;
         *current = Some(thread.thread().clone());
         let mut running = self.running.lock();
         running.retain(|thread| !thread.is_finished());
@@ -157,8 +164,8 @@ impl Station {
     }
 
     /// The loop of the thread. It drops the worker when the executor stops.
-    fn run(&self) {
-        if self.place.is_slow() {
+    fn run(&self, lowers: bool) {
+        if lowers {
             lower_priority();
         }
         while let Some(mut worker) = self.take() {
@@ -178,7 +185,7 @@ impl Station {
             let sleep = (until_us < u64::MAX).then(|| Duration::from_micros(until_us).saturating_sub(worker.clock));
             self.shard.sleeps_until_us.store(until_us, Ordering::Release);
             self.put(worker);
-            if self.place.is_slow() && is_empty {
+            if self.is_low && is_empty {
                 // A command that comes from now on finds no thread, and has one started.
                 let mut thread = self.shard.thread.lock();
                 if self.shard.asleep.load(Ordering::Acquire) {

@@ -40,6 +40,11 @@ struct Tally {
 impl Tallies {
     pub(super) fn of(&mut self, module: &str, metrics: ModuleMetrics) -> TallyIndex {
         if let Some(index) = self.by_module.get(module) {
+            // The module may have been removed and published again, with new series.
+            let tally = &mut self.tallies[index.0];
+            (tally.event_seconds, tally.tick_late_seconds) =
+                (metrics.event_seconds.local(), metrics.tick_late_seconds.local());
+            tally.metrics = metrics;
             return *index;
         }
         let index = TallyIndex(self.tallies.len());

@@ -5,6 +5,7 @@
 
 #![deny(clippy::disallowed_methods)]
 
+use rookery_protocol::mods::is_mod;
 use rookery_protocol::peer::{MailBody, MailMessage, MailSender};
 use rookery_runtime::matches::event::{Amendment, Event, Stamp};
 use rookery_runtime::matches::machine::Match;
@@ -33,7 +34,16 @@ pub(in crate::room) fn refusal_of(game: &Match, kin: &Kin, message: &MailMessage
     let is_kin = |MailSender { module, world }: &MailSender| {
         *module == game.part().start().module || kin.modules.contains(module) || world.is_some() && *world == kin.world
     };
-    if message.sender.as_ref().is_some_and(is_kin) || game.module().manifest().accepts_any() {
+    let (manifest, is_of_mod) = (
+        game.module().manifest(),
+        message.sender.as_ref().is_some_and(|sender| is_mod(&sender.module)),
+    );
+    let is_open = if is_of_mod {
+        manifest.accepts_mods()
+    } else {
+        manifest.accepts_any()
+    };
+    if message.sender.as_ref().is_some_and(is_kin) || is_open {
         return None;
     }
     let what = match message.body {
@@ -41,6 +51,7 @@ pub(in crate::room) fn refusal_of(game: &Match, kin: &Kin, message: &MailMessage
         MailBody::Player(_) => "a transfer",
     };
     let why = match &message.sender {
+        Some(MailSender { module, .. }) if is_of_mod => format!("{module} is a mod, which needs `accepts: \"any\"`"),
         Some(MailSender { module, .. }) => format!("{module} is in another one (modules.{module}.namespace)"),
         None => "the sender does not name its module".to_owned(),
     };

@@ -10,7 +10,7 @@ use super::Usage;
 const LIMIT: &str = "/proc/sys/vm/max_map_count";
 
 /// The memory of this process that the kernel cannot take back: what is resident and belongs to no file.
-pub(super) fn memory_used() -> Option<u64> {
+pub(crate) fn memory_used() -> Option<u64> {
     let statm = linux::read("/proc/self/statm").ok()?;
     let mut pages = statm.split(' ').skip(1).map(|pages| pages.parse::<u64>().ok());
     let (resident, shared) = (pages.next()??, pages.next()??);

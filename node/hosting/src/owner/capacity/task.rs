@@ -57,12 +57,14 @@ pub async fn watch(context: Arc<NodeContext>, executor: Executor, capacity: Capa
         }
         if matches > 0 || capacity.0.lock().reserve.bytes > 0 || look.is_multiple_of(IDLE_LIMIT_LOOKS) {
             memory_max = configured.or_else(machine::memory_max);
+            context.mods().set_node_memory(memory_max);
         }
         let before = std::mem::replace(&mut cpu, (Instant::now(), process_cpu()));
         let cpu_milli = cpu.1.saturating_sub(before.1).as_micros() / (cpu.0 - before.0).max(LOOK_EVERY).as_millis();
         let figures = {
             let mut figures = capacity.measured();
             figures.memory_max = memory_max.map(plannable);
+            figures.of_mods = context.mods().running_len();
             figures.cpu_milli = (figures.cpu_milli * (CPU_LOOKS - 1) + cpu_milli as u64) / CPU_LOOKS;
             if matches == 0 {
                 figures.memory_idle = figures.memory_used.saturating_sub(figures.reserve.held_bytes);

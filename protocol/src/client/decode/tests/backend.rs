@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::client::{
-    CounterRequest, GroupRole, LeaderboardQuery, LeaderboardRequest, NotificationRequest, PlayerRequest, RegionRequest,
-    RelationKind, RelationRequest,
+    CounterRequest, GroupRole, LeaderboardQuery, LeaderboardRequest, ModuleRequest, NotificationRequest, PlayerRequest,
+    RegionRequest, RelationKind, RelationRequest,
 };
 
 /// Every request in the least and in the fullest form.
@@ -92,6 +92,20 @@ pub(super) fn requests() -> Vec<(&'static str, Envelope)> {
         (
             r#"{"type":"player.find","name":"ana"}"#,
             Request::Player(PlayerRequest::Find { name: "ana".into() }),
+        ),
+        (
+            r#"{"type":"module.list"}"#,
+            Request::Module(ModuleRequest::List {
+                limit: None,
+                cursor: None,
+            }),
+        ),
+        (
+            r#"{"type":"module.list","limit":5,"cursor":"c"}"#,
+            Request::Module(ModuleRequest::List {
+                limit: Some(5),
+                cursor: some("c"),
+            }),
         ),
         (r#"{"type":"region.list"}"#, Request::Region(RegionRequest::List)),
         (

@@ -5,9 +5,9 @@ use serde::de::DeserializeOwned;
 
 use super::*;
 use crate::client::{
-    CurrentSeat, FoundPlayer, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry, LeaderboardPage, Notification,
-    NotificationMessage, NotificationPage, Region, Relation, RelationKind, RelationMessage, RelationPage,
-    RelationState, ReservedSeat, WaitingTicket,
+    CurrentSeat, FoundPlayer, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry, LeaderboardPage, ListedModule,
+    ModuleMessage, Notification, NotificationMessage, NotificationPage, Region, Relation, RelationKind,
+    RelationMessage, RelationPage, RelationState, ReservedSeat, WaitingTicket,
 };
 use crate::peer;
 
@@ -24,6 +24,15 @@ pub(super) fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
         registered: true,
     }];
     let counters = vec![("gold".into(), 9_007_199_254_740_991), ("debt".into(), -300)];
+    let modules = vec![ListedModule {
+        module: "ana.ctf".into(),
+        modder: "ana".into(),
+        version: "1.2.0".into(),
+        title: "Capture the flag".into(),
+        author: "Ana".into(),
+        description: "Two teams, two flags.".into(),
+        players: 6,
+    }];
     let regions = vec![Region {
         region: "eu".into(),
         nodes: vec!["wss://a.example.net".into()],
@@ -93,6 +102,14 @@ pub(super) fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
             "notification_received_plain",
             None,
             notification(NotificationMessage::Received { notification: plain }),
+        ),
+        (
+            "module_listed",
+            Some(7),
+            ServerMessage::Module(ModuleMessage::Listed {
+                modules,
+                cursor: Some("6:ana.ctf".into()),
+            }),
         ),
         (
             "region_listed",

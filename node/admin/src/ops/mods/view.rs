@@ -1,0 +1,246 @@
+//! The requests and answers of the routes of mods. Times are Unix milliseconds.
+
+use std::collections::BTreeMap;
+
+use rookery_backend::Backend;
+use rookery_config::Quota;
+use rookery_hosting::modules::unavailable;
+use rookery_mods::Modder;
+use rookery_protocol::Digest;
+use rookery_protocol::error::Refusal;
+use rookery_protocol::mods::{ModLine, ModMatch, ModTrouble};
+use rookery_rules::jobs::modder_lane;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// What a modder may read of the base's `extra`: its schemas, and the pace of its inputs.
+const SHOWN_KEYS: [&str; 4] = ["state", "inputs", "paced-hz", "paced-except"];
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+pub struct ModdersRequest {
+    /// That of the page before.
+    pub cursor: Option<String>,
+}
+
+/// Up to 100 modders, by name.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct ModdersPage {
+    pub modders: Vec<ModderView>,
+    /// Whether `mods.approval` is set.
+    pub needs_approval: bool,
+    pub cursor: Option<String>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct ModderView {
+    pub modder: String,
+    pub has_token: bool,
+    pub expires_at: Option<u64>,
+    /// The reason, which may be empty.
+    pub suspended: Option<String>,
+    pub grants: Vec<String>,
+    pub mods: Vec<ModView>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct ModView {
+    pub name: String,
+    /// `live`, `removed` while its data is kept, or `erased`.
+    pub state: String,
+    pub version: String,
+    pub title: String,
+    pub author: String,
+    pub description: String,
+    pub approved: bool,
+    /// The reason, which may be empty.
+    pub suspended: Option<String>,
+    /// As it was last measured.
+    pub stored_bytes: u64,
+}
+
+/// A modder, with what all nodes that answer know of them.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct ModderDetail {
+    #[serde(flatten)]
+    pub view: ModderView,
+    /// Whether `mods.approval` is set.
+    pub needs_approval: bool,
+    /// The module that mods must fit.
+    pub base: Option<BaseView>,
+    pub quotas: Vec<QuotaView>,
+    pub matches: Vec<ModMatch>,
+    /// Since the nodes started, or the mod's version changed.
+    pub trouble: Vec<ModTrouble>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct BaseView {
+    pub module: String,
+    /// Its manifest, whose `extra` has only the schemas and the pace.
+    pub manifest: serde_json::Value,
+}
+
+/// Amounts are counts, bytes or microseconds.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct QuotaView {
+    pub quota: String,
+    pub limit: u64,
+    /// On the node that uses most. None for a limit of single versions, calls or lines.
+    pub used: Option<u64>,
+    /// How often it was reached since the nodes started.
+    pub reached: u64,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+pub struct LogRequest {
+    /// Only lines after this time, in Unix microseconds.
+    pub after_us: Option<u64>,
+}
+
+/// The last 256 KiB of each node, oldest first.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct ModLog {
+    pub lines: Vec<ModLine>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SuspensionRequest {
+    pub suspended: bool,
+    /// One line of up to 200 characters, which the modder sees.
+    pub reason: Option<String>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ApprovalRequest {
+    pub approved: bool,
+}
+
+/// What is not named stays as it is.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct TermsRequest {
+    /// Whether each is given or taken away.
+    pub grants: BTreeMap<String, bool>,
+    /// Amounts as the configuration has them, such as `128MiB`, or null for the default.
+    pub quotas: BTreeMap<String, Option<String>>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+pub struct PublishRequest {
+    /// Whether running matches get the version too.
+    pub upgrade: Option<bool>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct ModPublished {
+    /// With the modder's prefix.
+    pub name: String,
+    pub version: String,
+    pub digest: Digest,
+    pub warnings: Vec<String>,
+    pub upgraded: u64,
+    /// For each match that was not upgraded, why.
+    pub not_upgraded: Vec<String>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ModRemovalRequest")]
+pub struct RemovalRequest {
+    /// Whether the mod's data goes too.
+    pub erase: Option<bool>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ModRemoval")]
+pub struct Removal {
+    /// It is not done: repeat the request.
+    pub more: bool,
+}
+
+pub(super) fn modder(modder: &Modder) -> ModderView {
+    let row = modder.row();
+    let mods = modder.mods().into_iter().map(|row| ModView {
+        name: row.name,
+        state: row.state.as_str().to_owned(),
+        version: row.version,
+        title: row.texts.title,
+        author: row.texts.author,
+        description: row.texts.description,
+        approved: row.is_approved,
+        suspended: row.suspended,
+        stored_bytes: row.bytes.stored,
+    });
+    ModderView {
+        modder: modder.name().to_owned(),
+        has_token: row.hash.is_some(),
+        expires_at: row.expires_at,
+        suspended: row.suspended,
+        grants: row.grants,
+        mods: mods.collect(),
+    }
+}
+
+pub(super) async fn detail(backend: &Backend, of: &Modder) -> Result<ModderDetail, Refusal> {
+    let (context, reports) = (
+        backend.context(),
+        backend.matches().modder_reports(of.name(), None).await,
+    );
+    let jobs_max = of.limit(Quota::Jobs).try_into().unwrap_or(u32::MAX);
+    let jobs = context.store().count_lane(&modder_lane(of.name()), jobs_max).await;
+    let jobs = jobs.map_err(|error| unavailable(&error))?;
+    let quotas = Quota::ALL.iter().map(|quota| QuotaView {
+        quota: quota.to_string(),
+        limit: of.limit(*quota),
+        used: match quota {
+            Quota::Jobs => Some(jobs),
+            _ => reports
+                .iter()
+                .filter_map(|report| report.used.get(quota.as_str()).copied())
+                .max(),
+        },
+        reached: reports
+            .iter()
+            .filter_map(|report| report.reached.get(quota.as_str()))
+            .sum(),
+    });
+    let mut trouble = BTreeMap::new();
+    for one in reports.iter().flat_map(|report| &report.trouble) {
+        let entry = trouble.entry((&one.module, &one.kind));
+        entry
+            .and_modify(|all: &mut ModTrouble| all.count += one.count)
+            .or_insert_with(|| one.clone());
+    }
+    let mut matches = Vec::from_iter(reports.iter().flat_map(|report| report.matches.iter().cloned()));
+    matches.sort_by_key(|it| it.id);
+    let base = match &context.config().mods.base {
+        Some(name) => backend.matches().modules().resolve_newest(name).await.ok(),
+        None => None,
+    };
+    let base = base.map(|mut base| {
+        base.manifest.extra.retain(|(key, _)| SHOWN_KEYS.contains(&&**key));
+        BaseView {
+            module: base.row.name,
+            manifest: serde_json::to_value(base.manifest).expect("a manifest is plain values"),
+        }
+    });
+    Ok(ModderDetail {
+        view: modder(of),
+        needs_approval: context.config().mods.approval,
+        base,
+        quotas: quotas.collect(),
+        matches,
+        trouble: trouble.into_values().collect(),
+    })
+}
+
+pub(super) async fn log(backend: &Backend, of: &Modder, request: LogRequest) -> ModLog {
+    let reports = backend
+        .matches()
+        .modder_reports(of.name(), Some(request.after_us.unwrap_or(0)))
+        .await;
+    let mut lines = Vec::from_iter(reports.into_iter().flat_map(|report| report.lines));
+    lines.sort_by_key(|line| line.at_us);
+    ModLog { lines }
+}

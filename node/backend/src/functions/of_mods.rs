@@ -1,0 +1,103 @@
+//! The calls of mods' functions. They take no place, thread or lock from the game's calls, and the modder pays for them, not the player.
+
+use std::time::Duration;
+
+use rookery_config::Quota;
+use rookery_mods::{Denied, Mod, Reached};
+use rookery_protocol::error::ErrorCode;
+use rookery_runtime::matches::machine::LogLevel;
+use rookery_store::Commit;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use super::{Call, CallError, Log, busy};
+use crate::Backend;
+
+/// The runs of all mods on a node that hold an instance.
+const INSTANCES_MAX: usize = 32;
+
+/// How long a call waits for its modder's quota.
+const PACED_WITHIN: Duration = Duration::from_secs(5);
+
+/// What the functions of all mods share on a node.
+pub(crate) struct ModShare {
+    instances: Semaphore,
+    threads: Semaphore,
+}
+
+impl Default for ModShare {
+    fn default() -> Self {
+        let processors = std::thread::available_parallelism().map_or(1, |count| count.get());
+        Self {
+            instances: Semaphore::new(INSTANCES_MAX),
+            threads: Semaphore::new(processors.div_ceil(4)),
+        }
+    }
+}
+
+impl ModShare {
+    /// Waits until a run may begin.
+    pub(super) async fn begin<'a>(&'a self, of: &'a Mod) -> Result<[SemaphorePermit<'a>; 2], CallError> {
+        let stopping = |_| busy("the node is stopping");
+        let own = of.modder().runs.acquire().await.map_err(stopping)?;
+        pace(of, &[Quota::Cpu, Quota::Operations]).await?;
+        Ok([own, self.instances.acquire().await.map_err(stopping)?])
+    }
+
+    /// Does work of a run on a thread with a low priority, and charges its CPU time.
+    pub(super) async fn work<T: Send + 'static>(
+        &self,
+        of: &Mod,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, CallError> {
+        pace(of, &[Quota::Cpu]).await?;
+        let (_thread, modder) = (self.threads.acquire().await, std::sync::Arc::clone(of.modder()));
+        let done = rookery_hosting::mods::behind_the_game(move || {
+            let result = work();
+            // The thread is new, so all its time is this work's.
+            modder.charge(Quota::Cpu, rookery_runtime::wasm::thread_cpu_time().as_micros() as u64);
+            result
+        });
+        done.await.map_err(CallError::Unavailable)
+    }
+}
+
+pub(super) async fn pace(of: &Mod, quotas: &[Quota]) -> Result<(), CallError> {
+    of.pace(quotas, PACED_WITHIN).await.map_err(|reached| limited(&reached))
+}
+
+pub(super) fn limited(reached: &Reached) -> CallError {
+    CallError::Unavailable(reached.refusal(ErrorCode::RateLimited).with("retry_ms", 1_000))
+}
+
+/// Applies the table and the quotas to the commit of a run.
+pub(super) async fn admit(of: &Mod, commit: &Commit) -> Result<(), CallError> {
+    pace(of, &[Quota::Operations]).await?;
+    of.admit_commit(commit).await.map_err(|denied| match denied {
+        Denied::Rejected(rejection) => CallError::of_commit(&rejection),
+        Denied::Store(error) => error.into(),
+    })
+}
+
+/// Gives the modder the lines of a call, and its failure.
+pub(super) fn write_log(of: &Mod, call: &Call, log: &Log, error: Option<&CallError>) {
+    // Only a declared function has lines or fails, so its name is plain.
+    for (level, line) in log {
+        let level = match level {
+            LogLevel::Debug => "debug",
+            LogLevel::Info => "info",
+            LogLevel::Warn => "warn",
+            LogLevel::Error => "error",
+        };
+        of.log(&call.function, level, line.clone());
+    }
+    if let Some(error @ CallError::Failed(_)) = error {
+        of.trouble(&call.function, "function_failed", 1, &error.to_string());
+    }
+}
+
+impl Backend {
+    /// The mod of this name, if it may run. A call of any other name is the game's: it fails, at the cost of its player.
+    pub(crate) fn running_mod(&self, module: &str) -> Option<Mod> {
+        self.context.mods().of(module).filter(|of| of.check_runs().is_ok())
+    }
+}

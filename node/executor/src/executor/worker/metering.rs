@@ -1,0 +1,69 @@
+//! Charges a mod's matches for their CPU time and for what they send, and makes them rest while their modder is in debt.
+//!
+//! Matches of mods have homes of their own, whose threads have a low priority. One whose modder has run out of CPU time goes on to a slow
+//! thread, so that it holds up no other mod either.
+
+use std::time::Duration;
+
+use rookery_config::Quota;
+use rookery_mods::Tenancy;
+use rookery_runtime::wasm::cpu_time::thread_cpu_time;
+
+use super::away::AWAY_FOR;
+use super::{Place, Worker};
+
+/// The longest rest before the debt is looked at again: the modder's share may have grown.
+const REST_MAX: Duration = Duration::from_secs(1);
+
+/// The thread's CPU time when work for a mod began.
+#[derive(Clone, Copy)]
+pub(super) struct Meter(Duration);
+
+impl Meter {
+    /// None for a match of the game.
+    pub(super) fn of(tenancy: Option<&Tenancy>) -> Option<Self> {
+        tenancy.map(|_| Self(thread_cpu_time()))
+    }
+
+    pub(super) fn charge(self, tenancy: Option<&Tenancy>) {
+        let used = thread_cpu_time().saturating_sub(self.0);
+        tenancy.inspect(|tenancy| tenancy.of().modder().charge(Quota::Cpu, used.as_micros() as u64));
+    }
+}
+
+impl Worker {
+    /// Charges a mod's match for work that has just ended.
+    pub(super) fn charge(&mut self, slot: usize, meter: Meter) {
+        let Some(Some(owned)) = self.rooms.get_mut(slot) else {
+            return;
+        };
+        meter.charge(owned.tenancy.as_deref());
+        let (sent, players) = (owned.room.take_sent(), owned.room.game().part().connected_count());
+        if let Some(tenancy) = &mut owned.tenancy {
+            tenancy.of().modder().charge(Quota::Traffic, sent);
+            tenancy.set_players(players as u32);
+        }
+    }
+
+    /// Makes a mod's match rest if its modder is in debt.
+    pub(super) fn rest_in_debt(&mut self, slot: usize) {
+        let Some(Some(owned)) = self.rooms.get_mut(slot) else {
+            return;
+        };
+        let Some(tenancy) = &owned.tenancy else { return };
+        let Some((rest, reached)) = tenancy.of().modder().rest(&[Quota::Cpu, Quota::Traffic]) else {
+            return;
+        };
+        owned
+            .room
+            .throttle(owned.match_ms(self.clock.as_micros() as u64), rest.min(REST_MAX));
+        if reached.quota == Quota::Cpu {
+            owned.away_until = Some(self.clock + AWAY_FOR);
+            if let Place::Home(_) = self.place
+                && !std::mem::replace(&mut owned.is_leaving, true)
+            {
+                self.leaving.push(slot);
+            }
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! The matches of mods: their limits, their end when a mod is stopped, and what modders and players see of them. `rookery_mods` has the rules.
+
+mod catalog;
+mod publishing;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_base::beat;
+use rookery_boxed::boxed;
+use rookery_config::{Config, Quota};
+use rookery_mods::{Mod, Tenancy};
+use rookery_protocol::MatchId;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::mods::{ModMatch, ModderReport};
+use rookery_protocol::peer::{PeerAnswer, PeerRequest};
+use rookery_runtime::matches::event::EndReason;
+use rookery_runtime::wasm::Limits;
+
+pub(crate) use self::catalog::Catalog;
+pub use self::publishing::PublishedMod;
+use crate::matches::Matches;
+use crate::start_record;
+
+/// The longest time for which a mod's match stays without players.
+pub(crate) const EMPTY_MS_MAX: u64 = 60_000;
+
+/// The live matches of mods that one player may have created, so that nobody takes all places of a modder.
+pub(crate) const CREATED_PER_PLAYER: u32 = 8;
+
+/// A larger outcome reaches the players, and is left out of the match's record.
+pub(crate) const OUTCOME_BYTES_MAX: usize = 16 << 10;
+
+/// What the record of a match is taken to add to the database beside its parameters and its outcome.
+pub(crate) const RECORD_BYTES: u64 = 512;
+
+/// How long a new match waits for its modder's CPU time.
+const START_WITHIN: Duration = Duration::from_secs(3);
+
+const ASK_WITHIN: Duration = Duration::from_secs(1);
+
+/// The limits of a mod's matches and functions.
+pub fn limits(config: &Config, of: &Mod) -> Limits {
+    let call_cpu_us = of.modder().limit(Quota::CallCpu);
+    Limits {
+        call_cpu_us,
+        state_cpu_us: Some(4 * call_cpu_us),
+        cpu_max_us: None,
+        memory_bytes: of.modder().limit(Quota::MatchMemory),
+        // One call must not cost the gateways or the database more than the quotas give in about a second.
+        host_calls: 2_000,
+        bytes_out: 256 << 10,
+        save_bytes: 1 << 20,
+        published_bytes: 256 << 10,
+        outbox: 64,
+        outbox_bytes: 1 << 20,
+        ..start_record::limits(config)
+    }
+}
+
+/// Runs work of a mod on a thread with a low priority.
+///
+/// # Errors
+/// `unavailable` if no thread can be started.
+pub async fn behind_the_game<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {
+    crate::modules::beside_matches("mods-functions", move || {
+        // Together with the first step it is as low as the threads of mods' matches.
+        let _ = rookery_platform::process::lower_thread_priority(5);
+        work()
+    })
+    .await
+}
+
+#[boxed]
+impl Matches {
+    /// Gives a mod's match its place on this node.
+    pub(crate) async fn lodge(&self, of: &Mod, match_id: MatchId, is_new: bool) -> Result<Tenancy, Refusal> {
+        if is_new {
+            let paced = of.pace(&[Quota::Cpu], START_WITHIN).await;
+            paced.map_err(|reached| reached.refusal(ErrorCode::RateLimited))?;
+            of.check_runs()?;
+        }
+        of.lodge(match_id, is_new)
+            .map_err(|reached| reached.refusal(ErrorCode::MatchTooMany))
+    }
+
+    /// Refuses while a node of the release before is a member: it could be given a mod's match or job.
+    pub(crate) fn check_knows_mods(&self) -> Result<(), Refusal> {
+        let Some(node) = self.older_member() else { return Ok(()) };
+        let reason = format!("mods wait until the node {node} is upgraded");
+        Err(Refusal::new(ErrorCode::Unavailable, reason.as_str()).with("reason", reason))
+    }
+
+    /// Ends this node's matches of mods that are suspended or removed, and drops idle code, until the node stops.
+    pub async fn keep_mods(self: Arc<Self>) {
+        let (mods, mut ending) = (self.context.mods(), tokio::task::JoinSet::new());
+        let mut changes = mods.changes();
+        loop {
+            for (match_id, ..) in mods.running().into_iter().filter(|(_, of, _)| of.check_runs().is_err()) {
+                let executor = self.executor.clone();
+                ending.spawn(async move { executor.end(match_id, EndReason::Operator).await });
+            }
+            if let Ok(code) = self.modules.mod_code() {
+                code.evict();
+            }
+            tokio::select! {
+                () = beat::next() => {}
+                _ = changes.changed() => {}
+            }
+            ending.shutdown().await;
+        }
+    }
+
+    /// This node's part of [`Matches::modder_reports`].
+    pub fn modder_report(&self, name: &str, after_us: Option<u64>) -> ModderReport {
+        let mods = self.context.mods();
+        let mut report = mods
+            .modder(name)
+            .map(|modder| modder.report(after_us))
+            .unwrap_or_default();
+        for (id, of, players) in mods
+            .running()
+            .into_iter()
+            .filter(|(_, of, _)| of.modder().name() == name && after_us.is_none())
+        {
+            let Some(listing) = self.executor.listing_of(id) else {
+                continue;
+            };
+            let module = self.modules.mod_code().ok().and_then(|code| code.get(&listing.digest));
+            report.matches.push(ModMatch {
+                id,
+                module: of.name().to_owned(),
+                version: module
+                    .map(|module| module.manifest().version.clone())
+                    .unwrap_or_default(),
+                players,
+            });
+        }
+        report
+    }
+
+    /// What each node that answers knows of a modder: their log after this time, or without one all else.
+    pub async fn modder_reports(&self, name: &str, after_us: Option<u64>) -> Vec<ModderReport> {
+        let request = PeerRequest::Modder {
+            name: name.to_owned(),
+            after_us,
+        };
+        let others = self.peers.ask_all_within(&request, ASK_WITHIN).await.into_iter();
+        let others = others.filter_map(|(_, answer)| match answer {
+            PeerAnswer::Modder(report) => Some(*report),
+            _ => None,
+        });
+        others.chain([self.modder_report(name, after_us)]).collect()
+    }
+}

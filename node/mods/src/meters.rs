@@ -1,0 +1,124 @@
+//! The arithmetic of quotas that renew themselves, and of the share that all mods have together.
+//!
+//! Pure. Work is charged after it is done, so a meter can go into debt, and its modder then waits. Invariant: over any time, one who waits
+//! as told uses no more than the rate gives, one burst, and one piece of work.
+
+#![deny(clippy::disallowed_methods)]
+
+/// How a meter fills: by `amount` in each period, up to so many periods' worth.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Rate {
+    pub(crate) amount: u64,
+    pub(crate) period_ms: u64,
+    pub(crate) periods: u64,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Meter {
+    /// What has been used and is not made up yet.
+    spent: f64,
+    at_ms: u64,
+    /// Since the last [`Meter::take_demand`].
+    used: u64,
+    has_waited: bool,
+}
+
+impl Meter {
+    fn advance(&mut self, now_ms: u64, rate: Rate) {
+        let gained = now_ms.saturating_sub(self.at_ms) as f64 * rate.amount as f64 / rate.period_ms as f64;
+        (self.spent, self.at_ms) = ((self.spent - gained).max(0.0), now_ms.max(self.at_ms));
+    }
+
+    pub(crate) fn charge(&mut self, now_ms: u64, rate: Rate, amount: u64) {
+        self.advance(now_ms, rate);
+        self.spent += amount as f64;
+        self.used = self.used.saturating_add(amount);
+    }
+
+    /// How long it is until there is room for `amount`; 0 if there is.
+    pub(crate) fn wait_ms(&mut self, now_ms: u64, rate: Rate, amount: u64) -> u64 {
+        self.advance(now_ms, rate);
+        let debt = self.spent + amount as f64 - (rate.amount * rate.periods) as f64;
+        if debt <= 0.0 {
+            return 0;
+        }
+        self.has_waited = true;
+        (debt * rate.period_ms as f64 / rate.amount.max(1) as f64).ceil() as u64
+    }
+
+    pub(crate) fn spent(&mut self, now_ms: u64, rate: Rate) -> u64 {
+        self.advance(now_ms, rate);
+        self.spent.ceil() as u64
+    }
+
+    /// What was used since the last call, and whether more was wanted.
+    pub(crate) fn take_demand(&mut self) -> (u64, bool) {
+        (std::mem::take(&mut self.used), std::mem::take(&mut self.has_waited))
+    }
+}
+
+/// The most that one modder gets of `total`: those who want less get all of it, and the others share the rest equally.
+pub(crate) fn fair_level(total: u64, mut demands: Vec<u64>) -> u64 {
+    demands.sort_unstable();
+    let mut left = total;
+    for (served, demand) in demands.iter().enumerate() {
+        let share = left / (demands.len() - served) as u64;
+        if *demand > share {
+            return share.max(1);
+        }
+        left -= demand;
+    }
+    total
+}
+
+/// Whether a modder who holds so much of a pool gets `more`. Nobody grows beyond what is free, so however many are greedy, some is left.
+pub(crate) fn may_take(free: u64, held: u64, more: u64) -> bool {
+    held + more <= free
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn who_waits_as_told_stays_within_the_rate_and_gets_nearly_all_of_it(
+            amount in 100..10_000_u64,
+            pieces in prop::collection::vec(1..3_000_u64, 1..300),
+        ) {
+            let rate = Rate { amount, period_ms: 1_000, periods: 2 };
+            let (mut meter, mut now_ms, mut used) = (Meter::default(), 0, 0);
+            for piece in &pieces {
+                now_ms += meter.wait_ms(now_ms, rate, 0);
+                prop_assert!(used <= amount * now_ms / 1_000 + 2 * amount + 1);
+                prop_assert!(now_ms == 0 || used + amount / 100 >= amount * now_ms / 1_000 + 2 * amount - 1);
+                meter.charge(now_ms, rate, *piece);
+                used += piece;
+            }
+        }
+
+        #[test]
+        fn the_shares_fit_the_total_and_nobody_gets_less_than_an_equal_part(
+            total in 100..100_000_u64,
+            demands in prop::collection::vec(0..50_000_u64, 1..50),
+        ) {
+            let level = fair_level(total, demands.clone());
+            prop_assert!(demands.iter().map(|demand| level.min(*demand)).sum::<u64>() <= total);
+            prop_assert!(level >= total / demands.len() as u64);
+        }
+
+        #[test]
+        fn twenty_greedy_modders_leave_room_for_a_new_one(order in prop::collection::vec(0..20_usize, 0..2_000)) {
+            let (mut free, mut held) = (96, [1; 20]);
+            free -= 20;
+            for modder in order {
+                if may_take(free, held[modder], 1) {
+                    (free, held[modder]) = (free - 1, held[modder] + 1);
+                }
+            }
+            prop_assert!(may_take(free, 0, 1));
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! Mods in the client protocol.
+
+use serde::{Deserialize, Serialize};
+
+/// `module.*`: the game modes that modders have published.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ModuleRequest {
+    /// Lists the mods, those with the most players first. Start one like any match: its `module` goes into `match.quick` or `match.create`.
+    ///
+    /// Answered by `module.listed`. Refused with `bad_message` for a cursor that is not from an answer.
+    List {
+        /// The most mods in the answer: 100 by default, and at most 200.
+        limit: Option<u32>,
+        /// The `cursor` of the answer before, for the next page.
+        cursor: Option<String>,
+    },
+}
+
+/// Answers about mods.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ModuleMessage {
+    /// A page of mods.
+    Listed {
+        /// The mods.
+        modules: Vec<ListedModule>,
+        /// Present if more mods remain.
+        cursor: Option<String>,
+    },
+}
+
+/// A mod. A stranger has written its texts: show them as text, never as markup.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ListedModule {
+    /// Its name, `MODDER.NAME`.
+    pub module: String,
+    /// The modder, as the operator has named them.
+    pub modder: String,
+    /// The version in its manifest.
+    pub version: String,
+    /// Up to 64 characters; its name if the manifest has none.
+    pub title: String,
+    /// Up to 64 characters; the modder if the manifest has none.
+    pub author: String,
+    /// Up to 500 characters.
+    pub description: String,
+    /// The players who are connected to its matches, as of a few seconds ago.
+    pub players: u32,
+}
