@@ -14,6 +14,7 @@ mod services {
     mod leaderboards;
     mod lost_writes;
     mod matchmaking;
+    mod mods;
     mod operator_tokens;
     mod pages;
     mod players;

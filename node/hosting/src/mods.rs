@@ -80,8 +80,9 @@ impl Matches {
             paced.map_err(|reached| reached.refusal(ErrorCode::RateLimited))?;
             of.check_runs()?;
         }
-        of.lodge(match_id, is_new)
-            .map_err(|reached| reached.refusal(ErrorCode::MatchTooMany))
+        let tenancy = of.lodge(match_id, is_new);
+        self.capacity().set_of_mods(self.context.mods().running_len());
+        tenancy.map_err(|reached| reached.refusal(ErrorCode::MatchTooMany))
     }
 
     /// Refuses while a node of the release before is a member: it could be given a mod's match or job.

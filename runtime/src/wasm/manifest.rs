@@ -68,6 +68,9 @@ const SLEEP_KEY: &str = "sleep-after-ms";
 const WATCH_DELAY_KEY: &str = "watch-delay-ms";
 const WATCH_DELAY_MS_MAX: u32 = 15 * 60 * 1_000;
 
+/// The most seats of one role in the match of a mod.
+const MOD_SEATS_MAX: u32 = 256;
+
 const NAME_LEN_MAX: usize = 64;
 const VERSION_LEN_MAX: usize = 64;
 
@@ -88,6 +91,27 @@ impl Manifest {
             listed: false,
             extra: Vec::new(),
         }
+    }
+
+    /// Makes it the manifest of a mod: it gets the modder's prefix, and loses what would outlast its players. Returns what it has lost.
+    pub(super) fn make_mod(&mut self, modder: &str) -> Vec<String> {
+        let mut withheld = Vec::new();
+        self.name = format!("{modder}.{}", self.name);
+        if self.max_players.max(self.max_spectators) > MOD_SEATS_MAX {
+            withheld.push(format!("the match of a mod takes {MOD_SEATS_MAX} players at most, and as many spectators"));
+        }
+        if self.seat_kept_ms() > SHORT_GRACE_MS_MAX.into() {
+            withheld.push(format!("a mod keeps the seat of an absent player for {SHORT_GRACE_MS_MAX} ms at most"));
+        }
+        if self.sleep_after_ms().is_some() {
+            withheld.push("the matches of a mod do not sleep".into());
+        }
+        for seats in [&mut self.min_players, &mut self.max_players, &mut self.max_spectators] {
+            *seats = MOD_SEATS_MAX.min(*seats);
+        }
+        self.grace_ms = self.grace_ms.min(SHORT_GRACE_MS_MAX);
+        self.extra.retain(|(key, _)| key != SLEEP_KEY && key != LONG_GRACE_KEY);
+        withheld
     }
 
     /// Whether the author declines images. Matches of such a module are restored only by `save` and `load`.

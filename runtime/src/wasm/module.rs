@@ -46,6 +46,7 @@ struct Inner {
     template: Template,
     digest: Digest,
     manifest: Manifest,
+    withheld: Vec<String>,
     initial_memory_bytes: u64,
     schema: Option<Arc<Schema>>,
     inputs: Option<InputSchema>,
@@ -159,9 +160,7 @@ impl Module {
         if !faults.is_empty() {
             return Err(ModuleError::Manifest(faults));
         }
-        if let Some(modder) = modder {
-            manifest.name = format!("{modder}.{}", manifest.name);
-        }
+        let withheld = modder.map(|modder| manifest.make_mod(modder)).unwrap_or_default();
         let answer = is_interpreter.then(|| ask_stack(&mut fresh, &[]));
         Ok(Module {
             inner: Arc::new(Inner {
@@ -172,6 +171,7 @@ impl Module {
                 has_replay_gate: has_backend && manifest.has_gate("replay"),
                 inputs: manifest.inputs(),
                 manifest,
+                withheld,
                 initial_memory_bytes,
                 schema: schema.flatten(),
                 has_backend,
@@ -183,6 +183,11 @@ impl Module {
 
     pub fn manifest(&self) -> &Manifest {
         &self.inner.manifest
+    }
+
+    /// What the manifest of a mod has asked for beyond that which a mod gets, in sentences for its author.
+    pub fn withheld(&self) -> &[String] {
+        &self.inner.withheld
     }
 
     /// The schema of its synced state, if it has one.

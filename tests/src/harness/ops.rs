@@ -4,6 +4,9 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use serde_json::Value;
+use ureq::SendBody;
+use ureq::http::{HeaderValue, Request};
+use ureq::middleware::MiddlewareNext;
 
 /// Compiling a module in a debug build under load takes seconds.
 const ANSWER_WITHIN: Duration = Duration::from_secs(60);
@@ -25,6 +28,20 @@ impl Ops {
         Self {
             base: format!("http://{address}"),
             agent: config.into(),
+        }
+    }
+
+    /// The same listener for the holder of a token.
+    pub fn with_token(&self, token: &str) -> Self {
+        let bearer = HeaderValue::from_str(&format!("Bearer {token}")).expect("a token is plain text");
+        let authorise = move |mut request: Request<SendBody>, next: MiddlewareNext| {
+            request.headers_mut().insert("authorization", bearer.clone());
+            next.handle(request)
+        };
+        let config = ureq::Agent::config_builder().http_status_as_error(false).timeout_global(Some(2 * ANSWER_WITHIN));
+        Self {
+            base: self.base.clone(),
+            agent: config.middleware(authorise).build().into(),
         }
     }
 

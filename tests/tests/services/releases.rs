@@ -1,6 +1,6 @@
 //! The server's side of a deploy: what one activation changes, and what a refused or repeated one does not.
 
-mod project;
+pub(crate) mod project;
 mod public;
 
 use base64::Engine;

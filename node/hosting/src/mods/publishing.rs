@@ -21,8 +21,6 @@ use crate::modules::{hash, refusal_of_boards, unavailable};
 use crate::upgrading::Care;
 
 /// What a manifest of a mod may ask for.
-const SEATS_MAX: u32 = 256;
-const GRACE_MS_MAX: u64 = 300_000;
 const SCHEDULES_MAX: usize = 8;
 const MANIFEST_BYTES_MAX: usize = 64 << 10;
 
@@ -260,18 +258,6 @@ fn faults_of(module: &Module, modder: &Modder) -> Vec<String> {
         format!("the name of a mod has at most {OWN_NAME_LEN_MAX} characters"),
     );
     unless(
-        manifest.max_players.max(manifest.max_spectators) <= SEATS_MAX,
-        format!("a mod has at most {SEATS_MAX} players, and as many spectators"),
-    );
-    unless(
-        manifest.sleep_after_ms().is_none(),
-        "the matches of a mod do not sleep".into(),
-    );
-    unless(
-        manifest.seat_kept_ms() <= GRACE_MS_MAX,
-        format!("a mod keeps a seat for at most {GRACE_MS_MAX} ms"),
-    );
-    unless(
         Declared::of(manifest).schedules.len() <= SCHEDULES_MAX,
         format!("a mod has at most {SCHEDULES_MAX} schedules"),
     );
@@ -345,5 +331,6 @@ fn warnings_of(module: &Module, modder: &Modder) -> Vec<String> {
         .filter(|(is_wanted, grant, _)| *is_wanted && !modder.has(*grant));
     lacking
         .map(|(_, grant, effect)| format!("without the grant `{grant}`, {effect}"))
+        .chain(module.withheld().iter().cloned())
         .collect()
 }

@@ -296,6 +296,11 @@ impl Capacity {
         self.0.lock().exhausted_until_ms = boot_ms() + REFUSED_FOR_MS;
     }
 
+    /// Sets how many of the node's matches are those of mods.
+    pub(crate) fn set_of_mods(&self, matches: u64) {
+        self.0.lock().of_mods = matches;
+    }
+
     pub fn set_reserve(&self, reserve: Reserve) {
         self.0.lock().reserve = reserve;
     }

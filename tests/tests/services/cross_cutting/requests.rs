@@ -24,7 +24,7 @@ impl Scene<'_> {
             Err(Trouble::Gone) => Err("gone".into()),
         };
         self.note("session.open", opened);
-        for kind in ["session.ping", "region.list", "world.list"] {
+        for kind in ["session.ping", "region.list", "world.list", "module.list"] {
             self.ask(kind, json!({})).await;
         }
         self.ask_as_viewer().await;

@@ -117,7 +117,7 @@ pub(super) async fn accepted(node: &NodeProcess, path: &str, body: Value) -> Val
 }
 
 /// Sends a request without TLS, and returns the status. Each of the `headers` ends its line.
-pub(super) async fn plain(address: SocketAddr, line: &str, headers: &str, body: &[u8]) -> u16 {
+pub(crate) async fn plain(address: SocketAddr, line: &str, headers: &str, body: &[u8]) -> u16 {
     status(TcpStream::connect(address).await.unwrap(), line, headers, body).await
 }
 
