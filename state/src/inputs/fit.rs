@@ -45,6 +45,14 @@ fn fields_misfit(place: &str, sent: &[Field], taken: &[Field]) -> Option<String>
                 let lacking = shown(sent.iter().find(|value| !taken.contains(value))?.trim_matches('"'));
                 differ(&format!("an enum with \"{lacking}\""), "one without it")
             }
+            // Neither SDK can declare an enum of integers.
+            (Kind::Enum(sent), Kind::Number(taken))
+                if sent
+                    .iter()
+                    .all(|value| value.parse().is_ok_and(|value| taken.checked(value).is_some())) =>
+            {
+                None
+            }
             (Kind::Number(sent), Kind::Number(taken))
                 if taken.min <= sent.min.max(-NUMBER_LIMIT)
                     && taken.max >= sent.max.min(NUMBER_LIMIT)

@@ -170,6 +170,10 @@ fn a_mod_needs_the_schemas_that_its_base_has_and_no_others() {
     let base = extra(STATE, INPUTS);
     assert_eq!(misfit(&[], &base), None);
     assert_eq!(misfit(&extra(STATE, ""), &extra(STATE, "")), None);
+    let field = |json: &str| extra("", &format!(r#"[{{"type":"a","fields":[{{"name":"n",{json}}}]}}]"#));
+    let numbered = field(r#""kind":"enum","values":[1,5]"#);
+    assert_eq!(misfit(&numbered, &field(r#""kind":"int""#)), None);
+    assert!(misfit(&numbered, &field(r#""kind":"int","max":4"#)).is_some());
     assert!(misfit(&base, &extra("", INPUTS)).unwrap().ends_with("the mod has none"));
     assert!(misfit(&base, &extra(STATE, "")).unwrap().starts_with("`input(fly)`"));
     assert!(misfit(&base, &extra("{}", INPUTS)).unwrap().contains("not valid"));
