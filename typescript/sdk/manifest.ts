@@ -27,6 +27,9 @@ const DEFAULTS: Required<Manifest> = {
   accepts: "any",
   failingPlayers: "slow",
   pace: false,
+  title: "",
+  author: "",
+  description: "",
   extra: {},
 };
 
@@ -110,6 +113,9 @@ export function manifestRow(whole: Required<Manifest>): unknown[] {
     sleepAfterMs,
     watchDelayMs,
     joinsAwait: __,
+    title,
+    author,
+    description,
     ...manifest
   } = whole;
   const staying = { ...(comeBack && { "come-back": true }), ...(emptyMs > 0 && { "empty-ms": Math.min(emptyMs, U32_MAX) }) };
@@ -121,7 +127,13 @@ export function manifestRow(whole: Required<Manifest>): unknown[] {
   const paced = pace !== false && { "paced-hz": hz, "paced-except": JSON.stringify(except.map(String)) };
   const failing = failingPlayers !== "slow" && { "failing-players": failingPlayers };
   const delay = watchDelayMs > 0 && { "watch-delay-ms": watchDelayMs };
-  const extra = { ...own, ...staying, ...sleep, ...delay, ...budgets, ...paced, ...failing, ...(accepts !== "any" && { accepts }) };
+  const said = {
+    ...(accepts !== "any" && { accepts }),
+    ...(title && { title }),
+    ...(author && { author }),
+    ...(description && { description }),
+  };
+  const extra = { ...own, ...staying, ...sleep, ...delay, ...budgets, ...paced, ...failing, ...said };
   const values = Object.entries(manifest).map(([key, value]) => CHOICES[key]?.indexOf(value) ?? value);
   return [...values, Object.keys(extra).length, ...Object.entries(extra).flat().map(String)].map((value) =>
     typeof value === "string" ? value.toWellFormed() : value,

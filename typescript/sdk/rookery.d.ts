@@ -44,6 +44,12 @@ export interface Manifest {
   name: string;
   /** The displayed version; nodes identify a module by its digest. Default: 0.1.0. */
   version?: string;
+  /** The name that players see in the list of mods. Plain text, for a mod of up to 64 characters. */
+  title?: string;
+  /** Who made it, as players see it. Plain text, for a mod of up to 64 characters. */
+  author?: string;
+  /** What it is about, as players see it. Plain text on one line, for a mod of up to 500 characters. */
+  description?: string;
   /** Payloads are JSON values, or bytes. Default: json. */
   codec?: "json" | "binary";
   /** What a match survives: nothing, the death of its node, or a restart of all nodes too. Default: memory. */

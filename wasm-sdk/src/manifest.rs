@@ -85,6 +85,21 @@ impl Manifest {
         self
     }
 
+    /// Sets the name that players see in the list of mods. It is plain text, for a mod of up to 64 characters.
+    pub fn title(self, title: &str) -> Self {
+        self.extra("title", title)
+    }
+
+    /// Sets who made the module, as players see it. It is plain text, for a mod of up to 64 characters.
+    pub fn author(self, author: &str) -> Self {
+        self.extra("author", author)
+    }
+
+    /// Sets what the module is about, as players see it. It is plain text on one line, for a mod of up to 500 characters.
+    pub fn description(self, description: &str) -> Self {
+        self.extra("description", description)
+    }
+
     /// Sets the minimum and maximum number of players.
     pub fn players(mut self, players: RangeInclusive<u32>) -> Self {
         self.min_players = *players.start();
@@ -258,8 +273,8 @@ impl Manifest {
         self.property("start-timer")?.parse().ok()
     }
 
-    /// As on a node, the last value counts.
-    pub(crate) fn property(&self, name: &str) -> Option<&str> {
+    /// Returns a property of [`extra`](Self::extra). As on a node, the last value counts.
+    pub fn property(&self, name: &str) -> Option<&str> {
         let (_, value) = self.extra.iter().rfind(|(key, _)| key == name)?;
         Some(value)
     }

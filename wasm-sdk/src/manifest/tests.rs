@@ -23,3 +23,13 @@ fn a_manifest_that_the_node_would_refuse_says_why() {
     #[allow(clippy::reversed_empty_ranges, reason = "the fault that is to be found")]
     check(Manifest::json("a b").players(3..=2), &["name", "at least 3"]);
 }
+
+#[test]
+fn the_texts_for_players_are_properties() {
+    let manifest = Manifest::json("ctf")
+        .title("Flags")
+        .author("Ana")
+        .description("Take theirs.");
+    let texts = ["title", "author", "description"].map(|key| manifest.property(key));
+    assert_eq!(texts, ["Flags", "Ana", "Take theirs."].map(Some));
+}
