@@ -14,7 +14,6 @@ use crate::inputs::Misfits;
 use crate::manifest::{Codec, Durability, Manifest};
 use crate::matches::Match;
 use crate::payload::Payload;
-use crate::synced::layout::Layout;
 use crate::synced::{Root, RowKey, Seen};
 use crate::types::{
     Entry, FROM, Failure, Invitee, LeaveReason, Player, Refusal, Role, STILL_STARTING, Saved, Seat, Setup, Signal, To,
@@ -81,10 +80,6 @@ pub type Answer = fn(u32, Result<Vec<Entry>, Failure>);
 
 /// The methods of the [`Slot`] of a synced match.
 impl<M: Match> Root<M> {
-    pub fn manifest(&self) -> Manifest {
-        M::manifest().extra("state", &Layout::of(self.shape).schema())
-    }
-
     pub fn prepare(&self) {
         tables::begin(self.shape, M::manifest().tick_hz);
     }

@@ -1,89 +1,178 @@
-//! Checked inputs: decodes what a client has sent as a type of the match, and logs what does not fit. No input makes it panic, and no
-//! player can make it log more than a few lines.
+//! Inputs by a schema: the match declares what clients may send, and gets only what fits. Clients pack such inputs into a few bytes.
+//!
+//! ```
+//! use rookery_sdk::prelude::*;
+//!
+//! #[derive(Input)]
+//! enum Controls {
+//!     #[input(rename = "drive")]
+//!     Drive {
+//!         #[input(fixed = 100, min = -1, max = 1, rounded)]
+//!         turn: f64,
+//!         gas: bool,
+//!     },
+//!     #[input(rename = "honk")]
+//!     Honk,
+//! }
+//!
+//! struct Road {
+//!     heading: f64,
+//! }
+//!
+//! impl Match for Road {
+//!     fn manifest() -> Manifest {
+//!         Manifest::json("road").inputs::<Controls>()
+//!     }
+//!
+//!     fn start(_ctx: &mut Context, _setup: &Setup) -> Result<Self, Refusal> {
+//!         Ok(Road { heading: 0.0 })
+//!     }
+//!
+//!     fn message(&mut self, ctx: &mut Context, from: Seat, input: Payload) {
+//!         match ctx.input(from, &input) {
+//!             Some(Controls::Drive { turn, .. }) => self.heading += turn,
+//!             Some(Controls::Honk) | None => {}
+//!         }
+//!     }
+//! }
+//!
+//! let mut host = mock::Host::<Road>::start(json!(null)).unwrap();
+//! let ana = host.join("ana").unwrap();
+//! host.message(ana, json!({ "type": "drive", "turn": 0.504, "gas": true }));
+//! host.message(ana, json!({ "type": "drive", "turn": 7, "gas": true }));
+//! assert_eq!(host.game().heading, 0.5);
+//! assert_eq!(host.misfits(), ["input(drive).turn is 7, not a number from -1 to 1"]);
+//! ```
+//!
+//! An input is a JSON object with the name of its variant in `type`. With [`Manifest::inputs`] a node hands over most inputs already
+//! checked and not as JSON, so read them with [`Context::input`] only.
+//!
+//! # Types
+//!
+//! | Rust | the client sends |
+//! | --- | --- |
+//! | `bool`, `f32`, `f64` | the same |
+//! | an integer, a [`Seat`] | a whole number that fits both the type and 32 signed bits |
+//! | `String` | a text of up to 4,096 UTF-16 units |
+//! | an enum without data | a variant's name |
+//! | a struct | an object; a struct around one unnamed field is that field |
+//! | an enum with data | an object with a `type`. A variant has named fields, one struct, or nothing |
+//! | `Option` | the value, `null` or nothing |
+//! | `Vec`, `BTreeSet` | an array of up to 1,024 items |
+//! | `BTreeMap` by a `String`, an integer or a [`Seat`] | an object of up to 1,024 keys |
+//!
+//! # Attributes
+//!
+//! | `#[input(..)]` | |
+//! | --- | --- |
+//! | `rename = "hp"` | the name for clients; serde's `rename`, `rename_all` and `rename_all_fields` count too |
+//! | `min = 0`, `max = 5` | the bounds of a number, or of the length of a text or a collection |
+//! | `fixed = 100` | a float in steps of 1/100, which take fewer bytes |
+//! | `angle = 8` | radians in 8 bits (2 to 16) |
+//! | `rounded` | rounds an `f32`, or a field with `fixed` or `angle`, as clients do before they predict |
+//! | `bytes` | a `Vec<u8>` of up to 4,096 bytes |
+//! | `default`, `default = 7` | the value of a field that is missing |
+//!
+//! Numbers may be constants. To bound the items of a collection, make them structs around one field. An attribute that does not fit its
+//! field is a compile error:
+//!
+//! ```compile_fail,E0080
+//! # use rookery_sdk::prelude::*;
+//! #[derive(Input)]
+//! struct Aim {
+//!     #[input(rounded)] // `rounded` is for `f32`, and for fields with `fixed` or `angle`
+//!     x: f64,
+//! }
+//! ```
 
-use std::fmt;
+mod check;
+mod decoded;
+mod packed;
+#[allow(missing_docs, reason = "public only for generated code")]
+mod shape;
+#[allow(missing_docs, reason = "public only for generated code")]
+mod values;
+mod words;
 
-use serde::de::{self, DeserializeOwned, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
+pub use rookery_sdk_derive::Input;
+pub use values::Input;
+// For the code that the derive writes.
+#[doc(hidden)]
+pub use {
+    shape::{Field, Kind, Shape, Variant},
+    values::{Checked, Fields},
+};
 
-use crate::context::{Context, Imports};
-use crate::payload::{BadPayload, Payload};
+use self::check::{Checker, Finding};
+use crate::context::{Context, Imports, Level};
+use crate::manifest::{Codec, Manifest};
+use crate::payload::Payload;
 use crate::types::Seat;
-
-/// Decoding recurses, and the stack of a match is small.
-const DEPTH_MAX: u32 = 32;
 
 /// The most lines that a match logs of its inputs.
 const KINDS_MAX: usize = 32;
 
-const CHARS_SHOWN_MAX: usize = 120;
+/// The key of a manifest's `extra` with the schema.
+pub(crate) const MANIFEST_KEY: &str = "packed-inputs";
 
-/// Checked inputs.
-impl Context {
-    /// Decodes an input of JSON. One that does not fit `T` gives `None`, and a warning in the log: once for each thing that was expected, and
-    /// 32 at most. An input also does not fit if it is nested more than 32 deep, or has a number that is not finite as an `f32`.
+impl Manifest {
+    /// Declares the [inputs](crate::inputs) that clients may send, so that they pack them and the node checks them. `message` must then read
+    /// its input with [`Context::input`], since it is not always JSON.
     ///
-    /// ```
-    /// # use rookery_sdk::prelude::*;
-    /// #[derive(serde::Deserialize)]
-    /// #[serde(tag = "type", rename_all = "lowercase")]
-    /// enum Input {
-    ///     Play { card: u8 },
-    ///     Pass,
-    /// }
-    ///
-    /// fn message(ctx: &mut Context, from: Seat, input: Payload) {
-    ///     match ctx.input_json(from, &input) {
-    ///         Some(Input::Play { card }) => ctx.publish_json("top", &card),
-    ///         Some(Input::Pass) | None => {}
-    ///     }
-    /// }
-    /// ```
-    pub fn input_json<T: DeserializeOwned>(&mut self, from: Seat, input: &Payload) -> Option<T> {
-        let text: &[u8] = if input.is_empty() { b"null" } else { input };
-        let tame = Tame(DEPTH_MAX).deserialize(&mut serde_json::Deserializer::from_slice(text));
-        self.checked(from, tame.map_err(BadPayload::of).and_then(|()| input.json()))
-    }
-
-    /// Decodes an input of MessagePack, with the checks of [`input_json`](Self::input_json).
-    pub fn input_msgpack<T: DeserializeOwned>(&mut self, from: Seat, input: &Payload) -> Option<T> {
-        let tame = Tame(DEPTH_MAX).deserialize(&mut rmp_serde::Deserializer::from_read_ref(&input[..]));
-        self.checked(from, tame.map_err(BadPayload::of).and_then(|()| input.msgpack()))
-    }
-
-    fn checked<T>(&mut self, from: Seat, decoded: Result<T, BadPayload>) -> Option<T> {
-        decoded.map_err(|error| self.tell_misfit(from, error.reason())).ok()
-    }
-
-    fn tell_misfit(&mut self, from: Seat, reason: &str) {
-        // serde names no field. Its errors have what the player sent first, and end with what was expected and where.
-        let is_place = |place: &str| place.replace(" column ", "").parse::<u64>().is_ok();
-        let placed = reason.rsplit_once(" at line ").filter(|(_, place)| is_place(place));
-        let reason = placed.map_or(reason, |(reason, _)| reason);
-        let (found, expected) = reason.split_at(reason.rfind(", expected ").unwrap_or(0));
-        if self.host.is_new_misfit(&shown(expected)) {
-            let (found, expected) = (shown(found), shown(expected));
-            self.warn(&format!(
-                "an input of seat {from} is dropped: {found}{expected}. This is logged once"
-            ));
-        } else if cfg!(target_arch = "wasm32") {
-            // A node counts this line as trouble, and does not log it.
-            let line = format!("an input of seat {from} is dropped: {}", shown(reason));
-            self.log(crate::context::Level::Debug, &line);
+    /// # Panics
+    /// When the codec is binary.
+    pub fn inputs<T: Input>(self) -> Self {
+        assert!(
+            self.codec == Codec::Json,
+            "a schema of inputs checks JSON, and cannot be used with `Manifest::binary`"
+        );
+        match packed::schema_of(const { T::SHAPE.variants() }) {
+            Some(schema) => self.extra(MANIFEST_KEY, &schema),
+            None => self,
         }
     }
 }
 
-/// Returns text for the log: short, on one line, and without characters that a terminal would obey.
-fn shown(text: &str) -> String {
-    let mut shown = String::new();
-    for (count, sign) in text.chars().enumerate() {
-        match sign {
-            _ if count == CHARS_SHOWN_MAX => return shown + "…",
-            '"' | '\'' | '\\' => shown.push(sign),
-            _ => shown.extend(sign.escape_debug()),
+impl Context {
+    /// Returns an input if it fits the [schema](crate::inputs) of `T`. Otherwise the log names the field, once for each field and 32 times
+    /// at most.
+    pub fn input<T: Input>(&mut self, from: Seat, input: &Payload) -> Option<T> {
+        let variants = const { T::SHAPE.variants() };
+        if let Some(checked) = packed::read::<T>(variants, input) {
+            return Some(T::of_checked(checked));
+        }
+        let mut checker = Checker::default();
+        let checked = checker.input(variants, input);
+        for Finding { place, text } in checker.unknown {
+            if self.host.is_new_misfit(&format!("unknown {place}")) {
+                self.report("value_lost", &place, Level::Debug, &text);
+            }
+        }
+        checked
+            .map_err(|misfit| self.drop_input(from, &misfit))
+            .ok()
+            .map(T::of_checked)
+    }
+
+    fn drop_input(&mut self, from: Seat, Finding { place, text }: &Finding) {
+        #[cfg(not(target_arch = "wasm32"))]
+        self.host.dropped.push(text.clone());
+        let line = format!("an input of seat {from} is dropped: {text}");
+        if self.host.is_new_misfit(place) {
+            let line = line + ". This is logged once for each field";
+            self.report("input_misfit", place, Level::Warn, &line);
+        } else if cfg!(target_arch = "wasm32") {
+            self.report("input_misfit", place, Level::Debug, &line);
         }
     }
-    shown
+
+    /// A node counts the line as trouble, and logs it unless its level is debug. The mock host has only a log.
+    fn report(&mut self, kind: &str, place: &str, level: Level, line: &str) {
+        match cfg!(target_arch = "wasm32") {
+            true => self.log(level, &format!("trouble:{kind}\t{}\t{line}", place.replace('\t', " "))),
+            false => self.log(level, line),
+        }
+    }
 }
 
 /// The kinds of misfits that a match has logged.
@@ -98,66 +187,5 @@ impl Misfits {
             self.0.push(kind.to_owned());
         }
         is_new
-    }
-}
-
-/// Reads any value that has at most so many levels, and only finite numbers.
-#[derive(Clone, Copy)]
-struct Tame(u32);
-
-impl Tame {
-    fn inner<E: de::Error>(self) -> Result<Tame, E> {
-        let left = self.0.checked_sub(1);
-        left.map(Tame).ok_or_else(|| E::custom("it is nested too deeply"))
-    }
-}
-
-impl<'de> DeserializeSeed<'de> for Tame {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
-
-macro_rules! accept {
-    ($($visit:ident $of:ty),*) => {$(
-        fn $visit<E: de::Error>(self, _: $of) -> Result<(), E> {
-            Ok(())
-        }
-    )*};
-}
-
-impl<'de> Visitor<'de> for Tame {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("plain data")
-    }
-
-    accept!(visit_bool bool, visit_i64 i64, visit_u64 u64, visit_str &str, visit_bytes &[u8]);
-
-    fn visit_unit<E: de::Error>(self) -> Result<(), E> {
-        Ok(())
-    }
-
-    fn visit_f64<E: de::Error>(self, number: f64) -> Result<(), E> {
-        // serde casts, so a larger one would be an infinity in an `f32`.
-        let is_finite = (number as f32).is_finite();
-        is_finite
-            .then_some(())
-            .ok_or_else(|| E::custom("a number is NaN, infinite or too large"))
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
-        let inner = self.inner()?;
-        while items.next_element_seed(inner)?.is_some() {}
-        Ok(())
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<(), A::Error> {
-        let inner = self.inner()?;
-        while entries.next_entry_seed(inner, inner)?.is_some() {}
-        Ok(())
     }
 }

@@ -51,8 +51,8 @@
 //! ```
 //!
 //! `rookery new NAME` makes a crate with a match like this one, `rookery build` compiles it (its `crate-type` must contain `cdylib`)
-//! and makes the component. [`synced`] gives clients a live copy of the state, and [`backend`] has rewards, leaderboards and functions.
-//! Worked examples are in [`guide`]; what a match may rely on, its budgets and what each failure
+//! and makes the component. [`synced`] gives clients a live copy of the state, [`inputs`] checks and packs what they send, and
+//! [`backend`] has rewards, leaderboards and functions. Worked examples are in [`guide`]; what a match may rely on, its budgets and what each failure
 //! looks like are in `docs/reference/matches.md` of Rookery.
 
 #![warn(missing_docs)]
@@ -67,7 +67,7 @@ pub mod guide;
 #[cfg(target_arch = "wasm32")]
 #[doc(hidden)]
 pub mod heap;
-mod inputs;
+pub mod inputs;
 mod label;
 pub mod manifest;
 mod matches;
@@ -80,6 +80,7 @@ pub mod synced;
 pub mod types;
 
 pub use context::Context;
+pub use inputs::Input;
 pub use label::BadLabel;
 pub use manifest::{Accepts, Codec, Durability, Manifest};
 pub use matches::Match;
@@ -100,6 +101,8 @@ pub mod prelude {
     pub use crate::types::{
         Entry, Failure, LeaveReason, Notice, Player, Refusal, Role, Saved, Seat, Setup, Signal, To,
     };
+    // The derive without its trait, whose name many games use for a type of their own.
+    pub use rookery_sdk_derive::Input;
     pub use serde_json::json;
 }
 

@@ -38,7 +38,7 @@ pub trait Match: Sized + 'static {
         let _ = (ctx, seat, reason);
     }
 
-    /// Applies one input of a client. It may be anything: [`Context::input_json`] checks it.
+    /// Applies one input of a client. It may be anything: [`Context::input`] checks it against a schema, and [`Context::input_json`] by serde.
     fn message(&mut self, ctx: &mut Context, from: Seat, input: Payload) {
         let _ = (ctx, from, input);
     }

@@ -61,14 +61,17 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use rookery_state::inputs::InputSchema;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::backend::audience::watchers_in;
 use crate::backend::{Committed, decode};
 use crate::context::{Context, Level, take_cursor, take_reason};
+use crate::manifest::Manifest;
 use crate::matches::Match;
 use crate::payload::Payload;
+use crate::synced::Root;
 use crate::synced::syncer::NOT_SYNCED;
 use crate::types::{
     Entry, FROM, Failure, Invitee, LeaveReason, PREVIOUS_SEAT, Player, Refusal, Role, STILL_STARTING, Saved, Seat,
@@ -114,6 +117,7 @@ pub struct Host<M: Match> {
     last_tick_ms: u64,
     ticks: u64,
     pace: Pace,
+    inputs: Option<InputSchema>,
     link: Link,
     /// The players whom the matchmaker invited after the start.
     added: Vec<Invitee>,
@@ -280,6 +284,11 @@ impl<M: Match> Host<M> {
         }
     }
 
+    /// Returns the manifest as a node gets it, with the schema of the synced state.
+    pub fn manifest() -> Manifest {
+        root_of::<M>().map_or_else(M::manifest, Root::manifest)
+    }
+
     /// Starts a match with these parameters.
     ///
     /// # Panics
@@ -312,6 +321,8 @@ impl<M: Match> Host<M> {
             last_tick_ms: 0,
             ticks: 0,
             pace: Pace::new(&M::manifest()),
+            inputs: (M::manifest().property(crate::inputs::MANIFEST_KEY))
+                .and_then(|text| InputSchema::parse(text).ok()),
             link,
             added: Vec::new(),
             is_ending: false,
@@ -518,6 +529,9 @@ impl<M: Match> Host<M> {
         self.ctx.input_number = n;
         self.ctx.host.seen_at_ms = seen_at_ms;
         self.ctx.host.begin(0);
+        // As on a node, an input that plainly fits the module's schema arrives as a record.
+        let record = self.inputs.as_ref().and_then(|schema| schema.record(&data));
+        let data = record.map_or(data, |record| record.as_bytes().into());
         self.game.message(&mut self.ctx, from, data);
         self.ctx.input_number = 0;
         self.ctx.host.seen_at_ms = None;
@@ -1043,6 +1057,11 @@ impl<M: Match> Host<M> {
     /// Returns the lines that the match logged.
     pub fn log(&self) -> &[(Level, String)] {
         &self.ctx.host.log
+    }
+
+    /// Returns the reason for each input that [`Context::input`] has dropped.
+    pub fn misfits(&self) -> &[String] {
+        &self.ctx.host.dropped
     }
 
     /// Ticks are counted from the start, so that 60 a second are 60 and not 62 (a tick each 16 ms).

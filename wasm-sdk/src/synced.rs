@@ -63,7 +63,7 @@
 //! | a struct with `#[derive(Synced)]`, a tuple | an object; a struct around one unnamed field is that field |
 //! | `Option` | the value, or none |
 //! | `Vec`, `VecDeque`, `BTreeSet`, an array | a list |
-//! | `BTreeMap` with a [`Key`] | a map |
+//! | `BTreeMap` with a [`Key`] | a map; with [`Member`] as its values, a set |
 //!
 //! No value fails a call. NaN and infinities become 0, other numbers are clamped, and the match's log names the field once. If
 //! such a field decides who sees a row, nobody gets that row; in a [`Viewer`], no row is near its seat.
@@ -111,6 +111,7 @@
 mod hiding;
 pub(crate) mod layout;
 mod losses;
+mod member;
 #[allow(missing_docs, reason = "public only for generated code")]
 mod packer;
 mod parts;
@@ -121,6 +122,7 @@ mod stepping;
 pub(crate) mod syncer;
 mod viewer;
 
+pub use member::Member;
 pub use parts::{Key, Part};
 pub use rookery_sdk_derive::Synced;
 pub use syncer::Seen;

@@ -96,6 +96,8 @@ pub(crate) struct Recorder {
     pub(super) is_over: bool,
     pub(super) log: Vec<(Level, String)>,
     misfits: Misfits,
+    /// Why each input that a schema has dropped did not fit.
+    pub(crate) dropped: Vec<String>,
     pub(super) watchers: u32,
     pub(super) notes: Notes,
     pub(super) meter: Meter,
@@ -144,6 +146,7 @@ impl Recorder {
             is_over: false,
             log: Vec::new(),
             misfits: Misfits::default(),
+            dropped: Vec::new(),
             watchers: 0,
             notes: Notes::default(),
             meter: Meter::default(),

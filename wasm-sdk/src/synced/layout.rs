@@ -205,7 +205,7 @@ impl Column {
             (Form::Fixed(_), _) => "fixed",
             (Form::Angle(_), _) => "angle",
             (Form::Bytes, _) => "bytes",
-            (Form::Plain, Shape::Bool) => "bool",
+            (Form::Plain, Shape::Bool | Shape::Member) => "bool",
             (Form::Plain, Shape::Float) => "float",
             (Form::Plain, Shape::Wide | Shape::Double) => "double",
             (Form::Plain, Shape::Text) => "text",
@@ -225,6 +225,7 @@ impl Column {
                 json.push_str(",\"values\":");
                 texts(json, values);
             }
+            (_, Shape::Member) => json.push_str(",\"values\":[\"set\"]"),
             _ => {}
         }
         if self.is_optional {

@@ -21,6 +21,8 @@ pub enum Shape {
     Map(KeyKind, &'static Shape),
     /// The row of a viewer.
     Viewer(&'static Shape),
+    /// The row of a set.
+    Member,
 }
 
 /// The type of a map's keys.
@@ -267,7 +269,7 @@ impl Shape {
     /// Returns whether a value is one field that is always there.
     pub(super) const fn is_value(&self, form: Form) -> bool {
         match self {
-            Shape::Bool | Shape::Byte | Shape::Int | Shape::Wide => true,
+            Shape::Bool | Shape::Member | Shape::Byte | Shape::Int | Shape::Wide => true,
             Shape::Float | Shape::Double | Shape::Text | Shape::Enum(_) => true,
             Shape::List(item) => matches!((item, form), (Shape::Byte, Form::Bytes)),
             Shape::Optional(_) | Shape::Struct(_) | Shape::Tuple(_) | Shape::Map(..) | Shape::Viewer(_) => false,

@@ -7,6 +7,8 @@ use super::layout::{Layout, joined};
 use super::losses;
 use super::packer::{At, Packer, RowKey};
 use super::shape::{Form, Shape};
+use crate::manifest::Manifest;
+use crate::matches::Match;
 
 /// The most lines that one sync logs, because a call with too many fails. The rest follow later.
 const WARNINGS_MAX: usize = 4;
@@ -18,6 +20,13 @@ pub(crate) const NOT_SYNCED: &str = "the match has no synced state: name it in `
 pub struct Root<M> {
     pub shape: &'static Shape,
     pub pack: fn(&M, &mut Packer),
+}
+
+impl<M: Match> Root<M> {
+    /// Returns the match's manifest with the schema of its state.
+    pub fn manifest(&self) -> Manifest {
+        M::manifest().extra("state", &Layout::of(self.shape).schema())
+    }
 }
 
 /// Returns the shape of the state that `state` finds.
