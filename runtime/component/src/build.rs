@@ -1,12 +1,16 @@
 //! `rookery build`: compiles a Rust crate of match logic for wasm32 and creates the component. It uses the user's own
 //! cargo. It downloads no toolchain, but explains how to get one.
 
+mod compiler;
+
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, bail};
 use rookery_platform::paths;
 
+use self::compiler::{guest_rustc, sysroot};
 use crate::componentize;
 
 /// The result of a build.
@@ -32,6 +36,40 @@ const NO_CARGO: &str = "cannot run cargo: is Rust installed (https://rustup.rs)?
 
 /// Builds the crate in `dir` and writes its component to `out`, or to `<dir>/<crate name>.wasm`.
 pub fn build(dir: &Path, out: Option<&Path>) -> anyhow::Result<Built> {
+    let (dir, packages) = open(dir)?;
+    let artifact = compile(&dir.join("Cargo.toml"), &packages, Errors::Printed)?;
+    let out = out.map_or_else(|| dir.join(format!("{}.wasm", artifact.name)), Path::to_owned);
+    wrap(&artifact.file, &out)
+}
+
+/// Builds the crate in `dir` for somebody who follows its sources, and returns its component. An error has the compiler's messages. Adds
+/// to `sources` the folders of the local packages, also if the build fails, and the files that the compiler has read.
+pub fn component_of(dir: &Path, sources: &mut BTreeSet<PathBuf>) -> anyhow::Result<Vec<u8>> {
+    let (dir, packages) = open(dir)?;
+    sources.extend(packages.iter().filter_map(Package::folder).map(Path::to_owned));
+    let artifact = compile(&dir.join("Cargo.toml"), &packages, Errors::Returned)?;
+    sources.extend(files_in(
+        &std::fs::read_to_string(artifact.file.with_extension("d")).unwrap_or_default(),
+    ));
+    let core_module =
+        std::fs::read(&artifact.file).with_context(|| format!("cannot read {}", artifact.file.display()))?;
+    Ok(componentize(&core_module)?)
+}
+
+/// The files after the colon of the rule that cargo writes beside an artifact, in the syntax of make.
+fn files_in(rule: &str) -> Vec<PathBuf> {
+    let files = rule
+        .split_once(": ")
+        .map_or("", |(_, files)| files)
+        .replace("\\ ", "\0");
+    files
+        .split_whitespace()
+        .map(|file| file.replace('\0', " ").into())
+        .collect()
+}
+
+/// Returns the real path of a crate that makes a module, and its packages.
+fn open(dir: &Path) -> anyhow::Result<(PathBuf, Vec<Package>)> {
     let dir = paths::real(dir).with_context(|| format!("there is no directory {}", dir.display()))?;
     let manifest = dir.join("Cargo.toml");
     let Ok(text) = std::fs::read_to_string(&manifest) else {
@@ -47,29 +85,18 @@ pub fn build(dir: &Path, out: Option<&Path>) -> anyhow::Result<Built> {
             dir.display()
         );
     }
-    let packages = local_packages(&manifest)?;
+    let packages = packages_of(&manifest)?;
     check_crate(&packages, &manifest)?;
-    let artifact = compile(&manifest, &packages, &guest_rustc()?)?;
-    let core_module =
-        std::fs::read(&artifact.file).with_context(|| format!("cannot read {}", artifact.file.display()))?;
-    let out = match out {
-        Some(out) => out.to_owned(),
-        None => dir.join(format!("{}.wasm", artifact.name)),
-    };
-    write_component(&core_module, out)
+    Ok((dir, packages))
 }
 
 /// Creates the component of a core module that another compiler made.
 pub fn wrap(core_module: &Path, out: &Path) -> anyhow::Result<Built> {
     let bytes = std::fs::read(core_module).with_context(|| format!("cannot read {}", core_module.display()))?;
-    write_component(&bytes, out.to_owned())
-}
-
-fn write_component(core_module: &[u8], out: PathBuf) -> anyhow::Result<Built> {
-    let component = componentize(core_module)?;
-    write_whole(&out, &component).with_context(|| format!("cannot write {}", out.display()))?;
+    let component = componentize(&bytes)?;
+    write_whole(out, &component).with_context(|| format!("cannot write {}", out.display()))?;
     Ok(Built {
-        component: out,
+        component: out.to_owned(),
         size_bytes: component.len(),
     })
 }
@@ -79,17 +106,23 @@ struct Artifact {
     file: PathBuf,
 }
 
+/// Where the compiler's errors go. Its warnings are always printed.
+#[derive(Clone, Copy)]
+enum Errors {
+    Printed,
+    Returned,
+}
+
 /// Compiles the crate, and gets the path of the module from cargo, because its target directory may be anywhere.
-fn compile(manifest: &Path, packages: &[Package], rustc: &Path) -> anyhow::Result<Artifact> {
+fn compile(manifest: &Path, packages: &[Package], errors: Errors) -> anyhow::Result<Artifact> {
+    let sdk = packages.iter().find(|package| package.name == "rookery-sdk");
+    let rustc = &guest_rustc(sdk.and_then(|sdk| sdk.rust_version.as_deref()))?;
     let output = cargo()
-        .args([
-            "build",
-            "--release",
-            "--lib",
-            "--target",
-            TARGET,
-            "--message-format=json-render-diagnostics",
-        ])
+        .args(["build", "--release", "--lib", "--target", TARGET])
+        .arg(match errors {
+            Errors::Printed => "--message-format=json-render-diagnostics",
+            Errors::Returned => "--message-format=json",
+        })
         .arg("--manifest-path")
         .arg(manifest)
         .arg("--config")
@@ -104,10 +137,27 @@ fn compile(manifest: &Path, packages: &[Package], rustc: &Path) -> anyhow::Resul
         .stderr(Stdio::inherit())
         .output()
         .context(NO_CARGO)?;
+    let (errors, warnings) = diagnostics(&output.stdout);
+    eprint!("{warnings}");
     if !output.status.success() {
-        bail!("cargo could not compile {}", manifest.display());
+        bail!("{errors}cargo could not compile {}", manifest.display());
     }
     find_artifact(&output.stdout, manifest)
+}
+
+/// Returns the text of the compiler's errors and that of its warnings, unless cargo has printed them.
+fn diagnostics(messages: &[u8]) -> (String, String) {
+    let (mut errors, mut warnings) = (String::new(), String::new());
+    for line in messages.split(|byte| *byte == b'\n') {
+        let message = &serde_json::from_slice::<serde_json::Value>(line).unwrap_or_default()["message"];
+        let texts = if message["level"] == "warning" {
+            &mut warnings
+        } else {
+            &mut errors
+        };
+        texts.push_str(message["rendered"].as_str().unwrap_or_default());
+    }
+    (errors, warnings)
 }
 
 /// Finds the crate's own module in cargo's messages, which are one JSON object for each line.
@@ -161,10 +211,9 @@ fn rustflags(packages: &[Package], rustc: &Path) -> anyhow::Result<Vec<String>> 
     ];
     let mut remap = |from: &Path, to: &str| flags.push(format!("--remap-path-prefix={}={to}", from.display()));
     for package in packages {
-        remap(
-            package.manifest_path.parent().unwrap_or(&package.manifest_path),
-            &package.name,
-        );
+        if let Some(folder) = package.folder() {
+            remap(folder, &package.name);
+        }
     }
     if let Some(registry) = cargo_home().map(|home| home.join("registry").join("src")) {
         for index in std::fs::read_dir(registry).into_iter().flatten().flatten() {
@@ -181,6 +230,7 @@ struct Package {
     name: String,
     manifest_path: PathBuf,
     source: Option<String>,
+    rust_version: Option<String>,
     targets: Vec<Target>,
 }
 
@@ -190,6 +240,11 @@ struct Target {
 }
 
 impl Package {
+    /// The folder of a package that does not come from a registry: the crate, its neighbours, a vendored SDK.
+    fn folder(&self) -> Option<&Path> {
+        self.manifest_path.parent().filter(|_| self.source.is_none())
+    }
+
     fn makes_module(&self) -> bool {
         let mut kinds = self.targets.iter().flat_map(|target| &target.crate_types);
         kinds.any(|kind| kind == "cdylib")
@@ -199,7 +254,9 @@ impl Package {
 /// Checks the crate before it is compiled, which may take a minute.
 fn check_crate(packages: &[Package], manifest: &Path) -> anyhow::Result<()> {
     let Some(package) = packages.iter().find(|package| package.manifest_path == manifest) else {
-        let modules = packages.iter().filter(|package| package.makes_module());
+        let modules = packages
+            .iter()
+            .filter(|package| package.source.is_none() && package.makes_module());
         let names: Vec<_> = modules.map(|package| package.name.as_str()).collect();
         let members = match names.as_slice() {
             [] => "none of its members is match logic".to_owned(),
@@ -213,9 +270,9 @@ fn check_crate(packages: &[Package], manifest: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The packages that come from directories and not from a registry: the crate, its neighbours, a vendored SDK. This also makes cargo
-/// download what is missing before the compiler's flags are determined, so that the registry's directory exists by then.
-fn local_packages(manifest: &Path) -> anyhow::Result<Vec<Package>> {
+/// The packages of the crate's workspace, and all that they depend on. This also makes cargo download what is missing before the compiler's
+/// flags are determined, so that the registry's directory exists by then.
+fn packages_of(manifest: &Path) -> anyhow::Result<Vec<Package>> {
     #[derive(serde::Deserialize)]
     struct Metadata {
         packages: Vec<Package>,
@@ -237,11 +294,7 @@ fn local_packages(manifest: &Path) -> anyhow::Result<Vec<Package>> {
         bail!("cargo cannot read {}", manifest.display());
     }
     let metadata: Metadata = serde_json::from_slice(&output.stdout).context("cargo metadata is not readable")?;
-    Ok(metadata
-        .packages
-        .into_iter()
-        .filter(|package| package.source.is_none())
-        .collect())
+    Ok(metadata.packages)
 }
 
 fn cargo() -> Command {
@@ -251,54 +304,6 @@ fn cargo() -> Command {
 fn cargo_home() -> Option<PathBuf> {
     let home = || std::env::home_dir().map(|home| home.join(".cargo"));
     std::env::var_os("CARGO_HOME").map(PathBuf::from).or_else(home)
-}
-
-/// Finds a compiler that has the guest's standard library: the one in `GUEST_RUSTC`, the user's own, or the one that
-/// scripts/wasm-target keeps in the cache.
-fn guest_rustc() -> anyhow::Result<PathBuf> {
-    if let Some(rustc) = std::env::var_os("GUEST_RUSTC").map(PathBuf::from) {
-        if !has_target(&rustc) {
-            bail!("GUEST_RUSTC is {}, which has no {TARGET}", rustc.display());
-        }
-        return Ok(rustc);
-    }
-    let own = PathBuf::from(std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
-    let cached = paths::cache_dir().map(|cache| cache.join("rookery/wasm-target/bin/rustc"));
-    if let Some(rustc) = [Some(own), cached]
-        .into_iter()
-        .flatten()
-        .find(|rustc| has_target(rustc))
-    {
-        return Ok(rustc);
-    }
-    bail!(
-        "no Rust compiler here can build for {TARGET}.\n\
-         With rustup:    rustup target add {TARGET}\n\
-         On Debian:      eval \"$(scripts/wasm-target)\"   (in a clone of Rookery)\n\
-         Or set GUEST_RUSTC to a rustc that has it."
-    )
-}
-
-fn sysroot(rustc: &Path) -> Option<PathBuf> {
-    let output = Command::new(rustc)
-        .args(["--print", "sysroot"])
-        .stdin(Stdio::null())
-        .output()
-        .ok()?;
-    let path = String::from_utf8(output.stdout).ok()?;
-    output.status.success().then(|| PathBuf::from(path.trim_end()))
-}
-
-fn has_target(rustc: &Path) -> bool {
-    let Some(sysroot) = sysroot(rustc) else {
-        return false;
-    };
-    let libraries = sysroot.join("lib/rustlib").join(TARGET).join("lib");
-    std::fs::read_dir(libraries)
-        .into_iter()
-        .flatten()
-        .flatten()
-        .any(|file| file.file_name().to_string_lossy().starts_with("libstd-"))
 }
 
 /// Replaces a file atomically, so that a reader (a node that watches it) sees either the old or the new one.

@@ -1,10 +1,9 @@
 //! Tests that need no compiler for the guest. scripts/build-modules covers the rest.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use super::{Package, TARGET, build, check_crate, find_artifact, has_target, write_whole};
+use super::{Package, build, check_crate, diagnostics, files_in, find_artifact, write_whole};
 
 #[test]
 fn a_directory_without_a_crate_is_refused_by_name() {
@@ -72,21 +71,21 @@ fn a_crate_that_lost_its_sdk_is_told_how_to_get_it_back() {
 }
 
 #[test]
-fn a_compiler_counts_only_when_its_sysroot_has_the_target() {
-    let dir = tempfile::tempdir().unwrap();
-    let rustc = dir.path().join("rustc");
-    fs::write(&rustc, format!("#!/bin/sh\necho {}\n", dir.path().display())).unwrap();
-    fs::set_permissions(&rustc, fs::Permissions::from_mode(0o755)).unwrap();
-    assert!(!has_target(&rustc));
-    let libraries = dir.path().join("lib/rustlib").join(TARGET).join("lib");
-    fs::create_dir_all(&libraries).unwrap();
-    assert!(
-        !has_target(&rustc),
-        "an empty directory is left behind by rustup target remove"
-    );
-    fs::write(libraries.join("libstd-0123.rlib"), "").unwrap();
-    assert!(has_target(&rustc));
-    assert!(!has_target(Path::new("/no/such/rustc")));
+fn the_compiler_s_errors_are_kept_apart_from_its_warnings() {
+    let messages = br#"
+{"reason":"compiler-message","message":{"level":"warning","rendered":"warning: unused\n"}}
+{"reason":"compiler-message","message":{"level":"error","rendered":"error: no `x`\n --> src/lib.rs:3:1\n"}}
+{"reason":"build-finished","success":false}
+"#;
+    let (errors, warnings) = diagnostics(messages);
+    assert_eq!(errors, "error: no `x`\n --> src/lib.rs:3:1\n");
+    assert_eq!(warnings, "warning: unused\n");
+}
+
+#[test]
+fn the_files_that_the_compiler_has_read_may_have_spaces() {
+    let files = files_in("/t/my\\ game.wasm: /m/my\\ game/src/lib.rs /m/map.txt\n");
+    assert_eq!(files, ["/m/my game/src/lib.rs", "/m/map.txt"].map(Path::new));
 }
 
 #[test]
