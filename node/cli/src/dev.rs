@@ -23,16 +23,16 @@ const LEVEL: &str = "warn,module=debug,rookery::node::open_files=error";
 /// Play a game while you write it: as several players, and with each change put under the running matches.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Example:\n  rookery dev match.ts --nodes 3\n  rookery dev chess.wasm --watch\n  rookery dev lobby.ts match.ts --page http://localhost:5173"
+    after_help = "Example:\n  rookery dev match.ts --nodes 3\n  rookery dev chess\n  rookery dev chess.wasm --watch\n  rookery dev lobby.ts match.ts --page http://localhost:5173"
 )]
 pub(super) struct Dev {
-    /// A script, a project with match.ts, or a component as `rookery build` makes it. Several run side by side.
+    /// A script, a project with match.ts, a Rust crate, or a component as `rookery build` makes it. Several run side by side.
     #[arg(value_name = "MODULE", default_value = ".")]
     modules: Vec<PathBuf>,
     /// Play this page, which a bundler's development server serves, instead of the project's client/.
     #[arg(long, value_name = "URL")]
     page: Option<OutsidePage>,
-    /// Put each new version of a component under the running matches. A script is always watched.
+    /// Put each new version of a component under the running matches. Scripts and crates are always watched.
     #[arg(long)]
     watch: bool,
     /// Compile scripts as publishing does. They run several times as fast, and each change takes seconds.
@@ -56,12 +56,12 @@ pub(super) struct Dev {
 
 impl Dev {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let is_script = |path: &PathBuf| Script::at(path).is_some();
-        if let Some(dir) = self.modules.iter().find(|path| path.is_dir() && !is_script(path)) {
+        let has_sources = |path: &PathBuf| Script::at(path).is_some() || path.join("Cargo.toml").is_file();
+        if let Some(dir) = self.modules.iter().find(|path| path.is_dir() && !has_sources(path)) {
             return Err(BadArgument::NoProject(dir.display().to_string()).into());
         }
         if let [module] = &self.modules[..]
-            && !is_script(module)
+            && !has_sources(module)
             && self.nodes == 1
             && self.page.is_none()
         {

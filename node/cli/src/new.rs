@@ -1,6 +1,6 @@
 //! `rookery new` and `rookery sdk`: write a crate of match logic that builds and passes its own tests, and the SDK that it depends on.
 //! The contents are in `new/template.rs` and `new/sdk.rs`, and for TypeScript in `new/project.rs` and `new/godot.rs`;
-//! this file decides where they go and what is refused.
+//! `new/mods.rs` writes a mod. This file decides where they go and what is refused.
 //!
 //! The SDK is not on a registry yet. Its sources are embedded in this binary and copied into the crate, so that the
 //! crate builds on any machine and in any directory, with the interface of exactly this version. A path into a clone
@@ -14,6 +14,7 @@ macro_rules! source {
 }
 
 mod godot;
+mod mods;
 mod project;
 mod sdk;
 mod template;
@@ -29,16 +30,22 @@ use clap::ValueEnum;
 use clap::builder::ArgPredicate;
 use rookery_tools::console::say;
 use rookery_tools::godot::{ADD_ON_DIR, project_in};
+use rookery_tools::operator::OpsOptions;
 use rookery_tools::script::{self, Script, types, write};
 
 use super::state_types::{self, StateTypes};
 use sdk::Dependency;
 
-/// Write a new game that passes its own tests: a crate of match logic, or a project in TypeScript with its web page.
+/// Write a new game that passes its own tests: a crate of match logic, or a project in TypeScript with its web page. With --mod, write
+/// a mod for the game on a running server.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  rookery new chess --template turn-based\n  rookery new racers --lang ts\n  rookery new eights --template cards\n  rookery new laps --client godot\n\nThe same match in C, \
-                        AssemblyScript, JavaScript and Python is in examples/languages\nof the repository, each a directory to copy."
+    after_help = "Example:\n  rookery new chess --template turn-based\n  rookery new racers --lang ts\n  rookery new eights --template cards\n  rookery new laps --client godot\n  rookery new ctf --mod --lang ts --ops https://play.example.net --token-file ../token\n\nThe same match in C, \
+                        AssemblyScript, JavaScript and Python is in examples/languages\nof the repository, each a directory to copy.",
+    mut_arg("ops", |ops| ops.requires("is_mod").help("The server that the mod is for")),
+    mut_arg("token", |token| token.requires("is_mod").help("The modder's token. The variable ROOKERY_OPS_TOKEN keeps it out of the process list")),
+    mut_arg("token_file", |file| file.requires("is_mod")),
+    mut_arg("json", |json| json.hide(true))
 )]
 pub(super) struct New {
     /// The directory to make; its last part is the name of the crate and of the module: a-z, 0-9, '-', '_'.
@@ -65,6 +72,11 @@ pub(super) struct New {
     /// The SDK to depend on instead of the one in this binary: the directory of its sources, or a version on the registry.
     #[arg(long, value_name = "PATH|VERSION")]
     sdk: Option<String>,
+    /// Write a mod, without a page: its state, inputs and pace are those of the game on the server of --ops.
+    #[arg(long = "mod", conflicts_with_all = ["template", "client"])]
+    is_mod: bool,
+    #[command(flatten)]
+    ops: OpsOptions,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
@@ -167,6 +179,9 @@ impl New {
             Ok(name) | Err(BadArgument::Taken(name)) => name,
             Err(error) => return Err(error.into()),
         };
+        if self.is_mod {
+            return mods::create(&self.path, &name, None, &self.ops).map(|()| ExitCode::SUCCESS);
+        }
         check_empty(&self.path)?;
         project::create(&self.path, &name, self.template.unwrap_or(Template::Realtime))?;
         if self.client == Some(Client::Godot) {
@@ -199,13 +214,16 @@ impl New {
             Some(asked) => Dependency::parse(asked, &self.path)?,
             None => Dependency::Own,
         };
+        if self.is_mod {
+            return mods::create(&self.path, &name, Some(&dependency), &self.ops).map(|()| ExitCode::SUCCESS);
+        }
         create(&self.path, &name, template, &dependency)?;
         let kind = template.to_possible_value().expect("no variant is hidden");
         say(format!("{} is a {} match. Next:", self.path.display(), kind.get_name()));
         say(format!("  cd {}", self.path.display()));
         say("  cargo test       plays it natively");
+        say("  rookery dev      plays it in a browser, with each change that you save");
         say(format!("  rookery build    makes {name}.wasm"));
-        say(format!("  rookery dev {name}.wasm --watch    plays it in a browser"));
         say("  rookery deploy   puts it online, with --ops USER@HOST");
         say("With --lang ts it is a game in TypeScript with its web page, which needs no compiler.");
         Ok(ExitCode::SUCCESS)

@@ -1,4 +1,4 @@
-//! `rookery dev` for one component ([`project`] is for scripts, several modules, nodes and pages):
+//! `rookery dev` for one component ([`project`] is for scripts, crates, several modules, nodes and pages):
 //! one node in this process with one module and the playground. It leaves nothing behind when it ends.
 //! If it watches the component's file, each new version is checked, published, and applied to the running matches.
 //!
@@ -7,6 +7,7 @@
 mod board;
 mod builder;
 mod bundled;
+mod crate_sources;
 mod figures;
 mod nodes;
 pub mod outside;

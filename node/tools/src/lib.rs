@@ -7,6 +7,7 @@ pub mod deploy;
 pub mod dev;
 pub mod godot;
 mod local;
+pub mod mod_project;
 pub mod operator;
 pub mod script;
 pub mod secret;

@@ -6,8 +6,8 @@
 
 mod csharp;
 mod gdscript;
-mod names;
-mod rust;
+pub(crate) mod names;
+pub(crate) mod rust;
 mod typescript;
 
 use std::collections::BTreeSet;
@@ -16,7 +16,6 @@ use rookery_runtime::wasm::Manifest;
 use rookery_state::Schema;
 use rookery_state::inputs::{self, InputSchema};
 use rookery_state::schema::{FieldKind, KeyKind, MANIFEST_KEY};
-use serde_json::{Value, json};
 
 pub use csharp::{BadNamespace, Namespace};
 pub use gdscript::{BadClassName, ClassName};
@@ -89,10 +88,7 @@ pub fn source(schema: &Schema, language: Language, namespace: Option<&Namespace>
 /// Returns a file with the type `State`, as clients see it, and the types in it.
 pub fn source_of(schemas: &Schemas, language: Language, naming: &Naming) -> String {
     let schema = &schemas.state;
-    let mut types = Types {
-        sets: sets_of(schema),
-        ..Types::default()
-    };
+    let mut types = Types::default();
     types.row(schema, 0, "State");
     let body = match language {
         Language::Ts => typescript::source(&types.named),
@@ -101,16 +97,6 @@ pub fn source_of(schemas: &Schemas, language: Language, naming: &Naming) -> Stri
         Language::Gdscript => return gdscript::source(schemas, types, &naming.class.clone().unwrap_or_default()),
     };
     format!("// {HEAD}\n{body}")
-}
-
-/// Returns the tables that are sets. A node keeps only the text of their mark, which docs/reference/state-tables.md describes.
-fn sets_of(schema: &Schema) -> BTreeSet<usize> {
-    let declared: Value = serde_json::from_str(schema.text()).unwrap_or_default();
-    let member = json!([{"path": [], "type": "bool", "values": ["set"]}]);
-    let tables = 0..schema.tables().len();
-    tables
-        .filter(|table| declared["tables"][table]["fields"] == member)
-        .collect()
 }
 
 #[derive(Debug)]
@@ -162,7 +148,6 @@ struct Types {
     /// Each type comes before those in it.
     named: Vec<(String, Definition)>,
     taken: BTreeSet<String>,
-    sets: BTreeSet<usize>,
 }
 
 impl Types {
@@ -221,7 +206,7 @@ impl Types {
                 match table.key {
                     KeyKind::None => Type::Child(self.row(schema, index, name).into()),
                     KeyKind::Index => Type::List(self.row(schema, index, &row_name).into()),
-                    KeyKind::Int | KeyKind::Seat | KeyKind::Text if self.sets.contains(&index) => {
+                    KeyKind::Int | KeyKind::Seat | KeyKind::Text if table.is_set => {
                         Type::Set(table.key, Type::Scalar(FieldKind::Bool).into())
                     }
                     KeyKind::Int | KeyKind::Seat | KeyKind::Text => {
@@ -235,6 +220,8 @@ impl Types {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
 
     const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/state_types/odd");

@@ -125,7 +125,12 @@ pub(super) fn create(dir: &Path, name: &str, template: Template) -> anyhow::Resu
             text.replace("\nGAME\n", &format!("\n{about}\n")).replace(NAME, name),
         )?;
     }
-    if !has("package.json") {
+    complete(dir, name)
+}
+
+/// Adds what every project has beside its sources.
+pub(super) fn complete(dir: &Path, name: &str) -> anyhow::Result<()> {
+    if !dir.join("package.json").exists() {
         let scripts = json!({"dev": "rookery dev", "test": "rookery test", "build": "rookery build"});
         let engines = json!({"node": ">=26"});
         let package = json!({"name": name, "private": true, "type": "module", "engines": engines, "scripts": scripts});

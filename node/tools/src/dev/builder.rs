@@ -10,6 +10,7 @@ use rookery_runtime::wasm::{Engine, Manifest, Severity};
 use rookery_script::Project;
 
 use super::board::{Module, SharedBoard};
+use super::crate_sources::CrateSources;
 use super::nodes::Nodes;
 use super::release::release;
 use super::watch::Watched;
@@ -29,6 +30,7 @@ pub(super) enum Source {
         /// What the last build has read.
         read: Option<Project>,
     },
+    Crate(CrateSources),
     Component {
         file: Watched,
         is_watched: bool,
@@ -39,6 +41,9 @@ pub(super) enum Source {
 
 impl Source {
     pub(super) fn at(path: &Path, is_watched: bool, mode: Mode) -> anyhow::Result<Self> {
+        if path.join("Cargo.toml").is_file() {
+            return Ok(Self::Crate(CrateSources::new(path)));
+        }
         let Some(script) = Script::at(path) else {
             let mut file = Watched::new(path.into());
             let next = Some(file.read()?);
@@ -56,7 +61,7 @@ impl Source {
     pub(super) fn script(&self) -> Option<&Script> {
         match self {
             Self::Script { script, .. } => Some(script),
-            Self::Component { .. } => None,
+            Self::Crate(_) | Self::Component { .. } => None,
         }
     }
 
@@ -65,6 +70,7 @@ impl Source {
         let line = format!("watching {}", self.path().display());
         match self {
             Self::Script { .. } => Some(line + " and what it imports"),
+            Self::Crate(_) => Some(line + " and the crate's sources"),
             Self::Component { is_watched, .. } => is_watched.then_some(line),
         }
     }
@@ -72,6 +78,7 @@ impl Source {
     fn path(&self) -> PathBuf {
         match self {
             Self::Script { script, .. } => script.root.join(&script.file),
+            Self::Crate(sources) => sources.dir().join("Cargo.toml"),
             Self::Component { file, .. } => file.path().into(),
         }
     }
@@ -80,13 +87,23 @@ impl Source {
     pub(super) fn root(&self) -> PathBuf {
         match self {
             Self::Script { script, .. } => script.root.clone(),
+            Self::Crate(sources) => sources.dir().into(),
             Self::Component { file, .. } => file.folder(),
+        }
+    }
+
+    /// The folder of a project, which may have a configuration. A component has none.
+    pub(super) fn project(&self) -> Option<PathBuf> {
+        match self {
+            Self::Script { .. } | Self::Crate(_) => Some(self.root()),
+            Self::Component { .. } => None,
         }
     }
 
     fn is_stale(&mut self) -> bool {
         match self {
             Self::Script { read, .. } => read.as_ref().is_none_or(Project::has_changed),
+            Self::Crate(sources) => sources.have_changed(),
             Self::Component { file, is_watched, next } => {
                 if *is_watched && next.is_none() {
                     *next = file.check();
@@ -99,6 +116,7 @@ impl Source {
     fn component(&mut self, engine: &Engine) -> anyhow::Result<Vec<u8>> {
         match self {
             Self::Script { script, mode, read } => script.component_in(*mode, engine, read.insert(script.sources())),
+            Self::Crate(sources) => sources.follow(rookery_component::build::component_of),
             Self::Component { next, .. } => Ok(next.take().unwrap_or_default()),
         }
     }

@@ -1,4 +1,4 @@
-//! `rookery dev` for scripts, or any modules: nodes, a web server, and a build after each change of a file.
+//! `rookery dev` for scripts, crates, or any modules: nodes, a web server, and a build after each change of a file.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -32,9 +32,9 @@ const OFFLINE: &str = "a world is not online yet; `rookery status` says why";
 
 #[derive(Debug)]
 pub struct Options {
-    /// Scripts, projects and components.
+    /// Scripts, projects, crates and components.
     pub modules: Vec<PathBuf>,
-    /// Whether components are watched, as scripts always are.
+    /// Whether components are watched, as scripts and crates always are.
     pub watch: bool,
     pub mode: Mode,
     /// The page to show instead of a project's own.
@@ -97,10 +97,7 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
         Page::Own(_) | Page::Outside => web.local_addr()?,
         Page::None => SocketAddr::from((Ipv4Addr::LOCALHOST, ports[0].client)),
     };
-    let worlds = sources
-        .iter()
-        .filter_map(Source::script)
-        .map(|script| script.root.join(WORLD));
+    let worlds = sources.iter().filter_map(Source::project).map(|root| root.join(WORLD));
     let settings = Settings::new(
         options
             .config

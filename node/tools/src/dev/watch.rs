@@ -7,9 +7,19 @@ use anyhow::Context;
 
 /// The metadata of a file, which is cheap to read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Stamp {
-    changed: Option<SystemTime>,
+pub(super) struct Stamp {
+    pub(super) changed: Option<SystemTime>,
     len: u64,
+}
+
+impl Stamp {
+    pub(super) fn of(path: &Path) -> std::io::Result<Self> {
+        let metadata = std::fs::metadata(path)?;
+        Ok(Self {
+            changed: metadata.modified().ok(),
+            len: metadata.len(),
+        })
+    }
 }
 
 /// A watched file.
@@ -43,7 +53,7 @@ impl Watched {
     /// Reads the current version.
     pub(super) fn read(&mut self) -> anyhow::Result<Vec<u8>> {
         let missing = || format!("cannot read {}", self.path.display());
-        let stamp = self.stamp().with_context(missing)?;
+        let stamp = Stamp::of(&self.path).with_context(missing)?;
         let bytes = std::fs::read(&self.path).with_context(missing)?;
         self.read = Some((stamp, bytes.clone()));
         Ok(bytes)
@@ -52,7 +62,7 @@ impl Watched {
     /// Returns a version that differs from the last one, once two checks agree on it: a file may be written in several
     /// steps, and may be missing for a moment.
     pub(super) fn check(&mut self) -> Option<Vec<u8>> {
-        let stamp = self.stamp().ok();
+        let stamp = Stamp::of(&self.path).ok();
         let was = std::mem::replace(&mut self.seen, stamp);
         let stamp = stamp.filter(|stamp| was == Some(*stamp))?;
         let (read, before) = self.read.as_ref()?;
@@ -64,14 +74,6 @@ impl Watched {
         let is_new = bytes != *before;
         self.read = Some((stamp, bytes.clone()));
         is_new.then_some(bytes)
-    }
-
-    fn stamp(&self) -> std::io::Result<Stamp> {
-        let metadata = std::fs::metadata(&self.path)?;
-        Ok(Stamp {
-            changed: metadata.modified().ok(),
-            len: metadata.len(),
-        })
     }
 }
 

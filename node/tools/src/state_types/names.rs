@@ -10,7 +10,7 @@ use unicode_properties::{GeneralCategory, GeneralCategoryGroup, UnicodeGeneralCa
 
 /// The part of a name of which its identifier is made: its ASCII, if that has a letter and tells it from the `others`, and else all of it.
 /// A sign that no identifier can have, such as an emoji, stands as its number.
-pub(super) fn spelled<'a>(name: &str, others: impl IntoIterator<Item = &'a String>) -> String {
+pub(crate) fn spelled<'a>(name: &str, others: impl IntoIterator<Item = &'a String>) -> String {
     let ascii = |name: &str| name.replace(|c: char| !c.is_ascii(), " ");
     let own = pascal_case(&ascii(name));
     let mut others = others.into_iter().filter(|other| *other != name);
@@ -42,7 +42,7 @@ pub(super) fn words(name: &str) -> impl Iterator<Item = &str> {
     name.split(|c: char| !is_in_word(c)).filter(|word| !word.is_empty())
 }
 
-pub(super) fn pascal_case(name: &str) -> String {
+pub(crate) fn pascal_case(name: &str) -> String {
     let mut pascal = String::new();
     for mut word in words(name).map(str::chars) {
         pascal.extend(word.next().into_iter().flat_map(char::to_uppercase).chain(word));
@@ -51,7 +51,7 @@ pub(super) fn pascal_case(name: &str) -> String {
 }
 
 /// Puts a prefix before a name that does not begin with a letter.
-pub(super) fn identifier(name: &str, prefix: &str) -> String {
+pub(crate) fn identifier(name: &str, prefix: &str) -> String {
     match name.starts_with(is_letter) {
         true => name.to_owned(),
         false => format!("{prefix}{name}"),
@@ -59,7 +59,7 @@ pub(super) fn identifier(name: &str, prefix: &str) -> String {
 }
 
 /// Takes a name, with a number after it if it is taken.
-pub(super) fn unique(taken: &mut BTreeSet<String>, name: &str) -> String {
+pub(crate) fn unique(taken: &mut BTreeSet<String>, name: &str) -> String {
     let numbered = (taken.len() + 1..).map(|number| format!("{name}{number}"));
     let mut names = [name.to_owned(), format!("{name}2")].into_iter().chain(numbered);
     names

@@ -13,40 +13,45 @@ const KEYWORDS: &str = "abstract as async await become box break const continue 
     virtual where while yield";
 
 pub(super) fn source(named: &[(String, Definition)]) -> String {
-    let define = |(name, definition): &(String, Definition)| {
-        let mut taken: BTreeSet<String> = KEYWORDS.split(' ').map(str::to_owned).collect();
-        // The member's name in Rust, and the attribute that gives it the schema's.
-        let mut member = |name: &str, wanted: String, suffix: &str| {
-            let is_keyword = KEYWORDS.split(' ').any(|keyword| keyword == wanted);
-            let own = unique(&mut taken, &(wanted + if is_keyword { suffix } else { "" }));
-            let rename = (own != name).then(|| format!("    #[serde(rename = {name:?})]\n"));
-            (own, rename.unwrap_or_default())
-        };
-        match definition {
-            Definition::Struct(fields) => {
-                let fields = fields.iter().map(|(name, of)| {
-                    let spelled = spelled(name, fields.iter().map(|(other, _)| other));
-                    let (name, rename) = member(name, identifier(&snake_case(&spelled), "field_"), "_");
-                    format!("{rename}    pub {name}: {},\n", written(of))
-                });
-                let fields: String = fields.collect();
-                format!("\n#[derive({DERIVED})]\n#[serde(default)]\npub struct {name} {{\n{fields}}}\n")
-            }
-            Definition::Enum(values) => {
-                let variants = values.iter().map(|value| {
-                    let (name, rename) = member(
-                        value,
-                        identifier(&pascal_case(&spelled(value, values)), "Value"),
-                        "Value",
-                    );
-                    format!("{rename}    {name},\n")
-                });
-                let variants: String = variants.collect();
-                format!("\n#[derive({DERIVED}, Copy, Eq)]\npub enum {name} {{\n    #[default]\n{variants}}}\n")
-            }
+    let define = |(name, definition): &(String, Definition)| match definition {
+        Definition::Struct(fields) => {
+            let names: Vec<String> = fields.iter().map(|(name, _)| name.clone()).collect();
+            let fields = field_names(&names).into_iter().zip(fields);
+            let fields = fields.map(|((name, rename), (_, of))| format!("{rename}    pub {name}: {},\n", written(of)));
+            let fields: String = fields.collect();
+            format!("\n#[derive({DERIVED})]\n#[serde(default)]\npub struct {name} {{\n{fields}}}\n")
+        }
+        Definition::Enum(values) => {
+            let variants = variant_names(values).into_iter();
+            let variants: String = variants
+                .map(|(name, rename)| format!("{rename}    {name},\n"))
+                .collect();
+            format!("\n#[derive({DERIVED}, Copy, Eq)]\npub enum {name} {{\n    #[default]\n{variants}}}\n")
         }
     };
     named.iter().map(define).collect()
+}
+
+/// Returns each field's name in Rust, and the line with the attribute that gives it the schema's, if it needs one.
+pub(crate) fn field_names(names: &[String]) -> Vec<(String, String)> {
+    member_names(names, |name| identifier(&snake_case(name), "field_"), "_")
+}
+
+/// Returns each variant's name in Rust, and its attribute as [`field_names`] does.
+pub(crate) fn variant_names(values: &[String]) -> Vec<(String, String)> {
+    member_names(values, |value| identifier(&pascal_case(value), "Value"), "Value")
+}
+
+fn member_names(names: &[String], in_rust: fn(&str) -> String, keyword_suffix: &str) -> Vec<(String, String)> {
+    let mut taken: BTreeSet<String> = KEYWORDS.split(' ').map(str::to_owned).collect();
+    let member = |name: &String| {
+        let wanted = in_rust(&spelled(name, names));
+        let is_keyword = KEYWORDS.split(' ').any(|keyword| keyword == wanted);
+        let own = unique(&mut taken, &(wanted + if is_keyword { keyword_suffix } else { "" }));
+        let rename = (own != *name).then(|| format!("    #[serde(rename = {name:?})]\n"));
+        (own, rename.unwrap_or_default())
+    };
+    names.iter().map(member).collect()
 }
 
 fn snake_case(name: &str) -> String {
