@@ -11,7 +11,7 @@ use rookery_executor::room::{WorldRules, ZoneRules};
 use rookery_protocol::MatchId;
 use rookery_protocol::client::Payload;
 use rookery_protocol::error::{ErrorCode, Refusal};
-use rookery_store::{Cas, FinalStatus, Finish, MatchRow};
+use rookery_store::{Cas, FinalStatus, Finish, MatchKind, MatchRow};
 
 use crate::matches::Matches;
 use crate::modules::unavailable;
@@ -81,7 +81,8 @@ impl Matches {
             .insert(name.to_owned())
             .then(|| Summoned(&self.summoning, name));
         let mut names = self.summoning.lock().clone();
-        if let Some(row) = store.get_match(name).await.map_err(|error| unavailable(&error))? {
+        let named = store.get_match(name).await.map_err(|error| unavailable(&error))?;
+        if let Some(row) = named.filter(|row| row.kind == MatchKind::Zone) {
             return Ok(Some(row.id));
         }
         let count = store

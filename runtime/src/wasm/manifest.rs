@@ -98,10 +98,14 @@ impl Manifest {
         let mut withheld = Vec::new();
         self.name = format!("{modder}.{}", self.name);
         if self.max_players.max(self.max_spectators) > MOD_SEATS_MAX {
-            withheld.push(format!("the match of a mod takes {MOD_SEATS_MAX} players at most, and as many spectators"));
+            withheld.push(format!(
+                "the match of a mod takes {MOD_SEATS_MAX} players at most, and as many spectators"
+            ));
         }
         if self.seat_kept_ms() > SHORT_GRACE_MS_MAX.into() {
-            withheld.push(format!("a mod keeps the seat of an absent player for {SHORT_GRACE_MS_MAX} ms at most"));
+            withheld.push(format!(
+                "a mod keeps the seat of an absent player for {SHORT_GRACE_MS_MAX} ms at most"
+            ));
         }
         if self.sleep_after_ms().is_some() {
             withheld.push("the matches of a mod do not sleep".into());

@@ -38,7 +38,9 @@ impl Ops {
             request.headers_mut().insert("authorization", bearer.clone());
             next.handle(request)
         };
-        let config = ureq::Agent::config_builder().http_status_as_error(false).timeout_global(Some(2 * ANSWER_WITHIN));
+        let config = ureq::Agent::config_builder()
+            .http_status_as_error(false)
+            .timeout_global(Some(2 * ANSWER_WITHIN));
         Self {
             base: self.base.clone(),
             agent: config.middleware(authorise).build().into(),

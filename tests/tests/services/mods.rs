@@ -14,7 +14,9 @@ const PUPPET: &str = include_str!("../../guests/puppet/match.js");
 
 fn builder(nodes: usize) -> Builder {
     let unlimited = "100000/s burst 100000";
-    TestCluster::builder(nodes).set("limits.accounts", unlimited).set("limits.control", unlimited)
+    TestCluster::builder(nodes)
+        .set("limits.accounts", unlimited)
+        .set("limits.control", unlimited)
 }
 
 /// Runs a command in the cluster's directory.
@@ -22,20 +24,31 @@ async fn run(cluster: &TestCluster, arguments: &[&str]) -> Output {
     let mut command = Command::new(rookery_binary());
     command.current_dir(cluster.dir()).args(arguments);
     command.env("ROOKERY_OPS_URL", format!("http://{}", cluster.node(0).ops_address()));
-    tokio::task::spawn_blocking(move || command.output()).await.unwrap().unwrap()
+    tokio::task::spawn_blocking(move || command.output())
+        .await
+        .unwrap()
+        .unwrap()
 }
 
 /// What a command that must succeed has printed.
 async fn said(cluster: &TestCluster, arguments: &[&str]) -> String {
     let output = run(cluster, arguments).await;
-    assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{arguments:?}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8(output.stdout).unwrap()
 }
 
 /// Builds the puppet as NAME.wasm, with more fields in its manifest.
 async fn puppet(cluster: &TestCluster, name: &str, more: &str) -> Vec<u8> {
     let (script, component) = (format!("{name}.js"), format!("{name}.wasm"));
-    std::fs::write(cluster.dir().join(&script), PUPPET.replace("/* more */", &format!(", ...{{ {more} }}"))).unwrap();
+    std::fs::write(
+        cluster.dir().join(&script),
+        PUPPET.replace("/* more */", &format!(", ...{{ {more} }}")),
+    )
+    .unwrap();
     said(cluster, &["build", &script, "--out", &component]).await;
     std::fs::read(cluster.dir().join(component)).unwrap()
 }
@@ -47,7 +60,10 @@ struct Modder {
 
 impl Modder {
     async fn add(cluster: &TestCluster, name: &str) -> Self {
-        let token = said(cluster, &["operator", "add", name, "--class", "mod"]).await.trim().to_owned();
+        let token = said(cluster, &["operator", "add", name, "--class", "mod"])
+            .await
+            .trim()
+            .to_owned();
         let ops = cluster.ops(0).with_token(&token);
         Self { token, ops }
     }
@@ -93,7 +109,9 @@ impl Seated {
     /// The result of an order, or its error.
     async fn obey(&self, order: Value) -> Value {
         self.tell(order).await;
-        let answer = self.next(|data| data.get("request").is_none() && (data.get("ok").is_some() || data.get("error").is_some())).await;
+        let answer = self
+            .next(|data| data.get("request").is_none() && (data.get("ok").is_some() || data.get("error").is_some()))
+            .await;
         answer.get("ok").unwrap_or(&answer["error"]).clone()
     }
 
@@ -106,6 +124,11 @@ impl Seated {
 
 /// Has a puppet's function follow an order.
 async fn call(player: &Client, module: &str, order: Value) -> Result<Value, Refused> {
-    let answer = player.ask("function.call", json!({"module": module, "function": "obey", "data": order})).await?;
+    let answer = player
+        .ask(
+            "function.call",
+            json!({"module": module, "function": "obey", "data": order}),
+        )
+        .await?;
     Ok(answer["data"].get("ok").unwrap_or(&answer["data"]["error"]).clone())
 }

@@ -270,7 +270,11 @@ impl Worlds {
         let zone = named.or(entry.zone).or(rules.entry_zone()).unwrap_or_default();
         let full_name = name(entry.world, zone);
         let row = self.context.store().get_match(&full_name).await;
-        if let Some(row) = row.map_err(|error| unavailable(&error))? {
+        // A match may have claimed the name before the world had this zone.
+        if let Some(row) = row
+            .map_err(|error| unavailable(&error))?
+            .filter(|row| row.kind == rookery_store::MatchKind::Zone)
+        {
             return Ok(row.id);
         }
         if rules.has_standing(zone) {

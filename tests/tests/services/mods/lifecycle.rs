@@ -24,94 +24,214 @@ async fn a_mod_lives_the_same_on_postgres() {
 async fn live_through(builder: Builder) {
     let cluster = builder.set("limits.modules", 1).start().await;
     cluster.publish("echo").await;
-    puppet(&cluster, "first", r#"title: "<b>Flags</b>", author: "Ána", description: "Two teams.""#).await;
+    puppet(
+        &cluster,
+        "first",
+        r#"title: "<b>Flags</b>", author: "Ána", description: "Two teams.""#,
+    )
+    .await;
     let ana = Modder::add(&cluster, "ana").await;
-    let own = async |words: &str| said(&cluster, &Vec::from_iter(words.split(' ').chain(["--token", &ana.token]))).await;
-    assert!(own("deploy first.wasm --force").await.starts_with("ana.game 1.0.0 is live"));
+    let own = async |words: &str| {
+        said(
+            &cluster,
+            &Vec::from_iter(words.split(' ').chain(["--token", &ana.token])),
+        )
+        .await
+    };
+    assert!(
+        own("deploy first.wasm --force")
+            .await
+            .starts_with("ana.game 1.0.0 is live")
+    );
     assert_eq!(cluster.ops(0).get("/v1/releases").await.1["releases"], json!([]));
     assert_eq!(cluster.ops(0).get("/v1/operators").await.1["operators"], json!([]));
-    assert_eq!(cluster.ops(0).get("/v1/modules").await.1["modules"].as_array().unwrap().len(), 1);
-    assert_eq!(cluster.ops(1).metric("rookery_mods_loaded").await, Some(0.0), "it is compiled where it is needed");
+    assert_eq!(
+        cluster.ops(0).get("/v1/modules").await.1["modules"]
+            .as_array()
+            .unwrap()
+            .len(),
+        1
+    );
+    assert_eq!(
+        cluster.ops(1).metric("rookery_mods_loaded").await,
+        Some(0.0),
+        "it is compiled where it is needed"
+    );
 
     let seated = Seated::in_new(&cluster, 1, json!({"module": "ana.game"})).await;
     let lobby = cluster.node(0).guest(Encoding::MsgPack).await;
     let entry = json!({
         "module": "ana.game", "modder": "ana", "version": "1.0.0", "title": "<b>Flags</b>", "author": "Ána", "description": "Two teams.", "players": 1,
     });
-    eventually("the list counts the player", async || listed(&lobby).await == json!([entry])).await;
+    eventually("the list counts the player", async || {
+        listed(&lobby).await == json!([entry])
+    })
+    .await;
     seated.tell(json!("throw")).await;
-    let failed = seated.player.ask("function.call", json!({"module": "ana.game", "function": "fail"})).await;
+    let failed = seated
+        .player
+        .ask("function.call", json!({"module": "ana.game", "function": "fail"}))
+        .await;
     assert_eq!(failed.unwrap_err().code, "function.failed");
-    let log = until("both mistakes are in the log", async || Some(own("mod logs").await).filter(|log| log.contains("planted in a match"))).await;
-    assert!(log.contains("planted in a function") && log.contains("first.js:"), "{log}");
+    let log = until("both mistakes are in the log", async || {
+        Some(own("mod logs").await).filter(|log| log.contains("planted in a match"))
+    })
+    .await;
+    assert!(
+        log.contains("planted in a function") && log.contains("first.js:"),
+        "{log}"
+    );
     let status = own("mod status").await;
-    assert!(status.contains(&seated.id) && status.contains("1 × exception"), "{status}");
+    assert!(
+        status.contains(&seated.id) && status.contains("1 × exception"),
+        "{status}"
+    );
     assert_eq!(cluster.node(1).log_lines("planted"), [""; 0]);
     let metrics = cluster.ops(1).metrics().await;
     assert!(metrics.contains("module=\"(mod)\"") && !metrics.contains("ana.game"));
 
-    let due = async || call(&seated.player, "ana.game", json!([["counter", null, "due"]])).await.unwrap();
+    let due = async || {
+        call(&seated.player, "ana.game", json!([["counter", null, "due"]]))
+            .await
+            .unwrap()
+    };
     eventually("its schedule runs while it is played", async || due().await != 0).await;
     move_to(&cluster, &seated.id, 0).await;
     let ticks = seated.obey(json!("ticks")).await.as_u64().unwrap();
     puppet(&cluster, "second", r#"version: "2.0.0""#).await;
-    assert!(own("deploy second.wasm --force --upgrade").await.contains("upgraded: 1"));
+    assert!(
+        own("deploy second.wasm --force --upgrade")
+            .await
+            .contains("upgraded: 1")
+    );
     assert!(seated.obey(json!("ticks")).await.as_u64().unwrap() >= ticks);
     assert_eq!(ana.ops.get("/v1/mod").await.1["matches"][0]["version"], "2.0.0");
 
     // A new token is the same modder, and the old one is nobody.
     said(&cluster, &["operator", "remove", "ana"]).await;
-    eventually("the token is revoked", async || cluster.ops(1).with_token(&ana.token).get("/v1/mod").await.0 == 401).await;
-    assert!(!run(&cluster, &["operator", "add", "ana", "--class", "view"]).await.status.success());
+    eventually("the token is revoked", async || {
+        cluster.ops(1).with_token(&ana.token).get("/v1/mod").await.0 == 401
+    })
+    .await;
+    assert!(
+        !run(&cluster, &["operator", "add", "ana", "--class", "view"])
+            .await
+            .status
+            .success()
+    );
     let again = Modder::add(&cluster, "ana").await;
-    let own = async |words: &str| said(&cluster, &Vec::from_iter(words.split(' ').chain(["--token", &again.token]))).await;
+    let own = async |words: &str| {
+        said(
+            &cluster,
+            &Vec::from_iter(words.split(' ').chain(["--token", &again.token])),
+        )
+        .await
+    };
 
-    seated.obey(json!([["commit"], ["put", null, "bag", "k", "kept"], ["submit", "wins", seated.player.player(), 3]])).await;
+    seated
+        .obey(json!([
+            ["commit"],
+            ["put", null, "bag", "k", "kept"],
+            ["submit", "wins", seated.player.player(), 3]
+        ]))
+        .await;
     own("mod remove game").await;
     seated.player.push_of("match.ended").await;
     assert_eq!(listed(&lobby).await, json!([]));
-    assert_eq!(lobby.create_with(json!({"module": "ana.game"})).await.unwrap_err().code, "module.not_found");
-    let stored = async || call(&lobby, "ana.game", json!([["storage", "bag"], ["get", "k"]])).await.unwrap();
+    assert_eq!(
+        lobby.create_with(json!({"module": "ana.game"})).await.unwrap_err().code,
+        "module.not_found"
+    );
+    let stored = async || {
+        call(&lobby, "ana.game", json!([["storage", "bag"], ["get", "k"]]))
+            .await
+            .unwrap()
+    };
     own("module publish first.wasm").await;
     assert_eq!(stored().await["value"], "kept");
 
     said(&cluster, &["mod", "erase", "ana"]).await;
-    assert_eq!(cluster.ops(0).get("/v1/records?module=ana.game").await.1["records"], json!([]));
-    assert_eq!(cluster.ops(0).get("/v1/leaderboards").await.1["leaderboards"], json!([]));
+    assert_eq!(
+        cluster.ops(0).get("/v1/records?module=ana.game").await.1["records"],
+        json!([])
+    );
+    assert_eq!(
+        cluster.ops(0).get("/v1/leaderboards").await.1["leaderboards"],
+        json!([])
+    );
     own("module publish first.wasm").await;
     assert_eq!(stored().await, Value::Null);
     let earlier = json!([["commit"], ["add", seated.player.player(), "gold", 1]]);
-    assert!(call(&lobby, "ana.game", earlier).await.is_err(), "it has forgotten who had joined it");
+    assert!(
+        call(&lobby, "ana.game", earlier).await.is_err(),
+        "it has forgotten who had joined it"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_operator_approves_and_suspends_and_a_suspension_ends_matches_and_jobs_on_every_node() {
     let cluster = builder(2).set("mods.approval", true).start().await;
     let component = puppet(&cluster, "first", "").await;
-    let (ana, _ben) = (Modder::with_mod(&cluster, "ana", &component).await, Modder::with_mod(&cluster, "ben", &component).await);
+    let (ana, _ben) = (
+        Modder::with_mod(&cluster, "ana", &component).await,
+        Modder::with_mod(&cluster, "ben", &component).await,
+    );
     let lobby = cluster.node(0).guest(Encoding::Json).await;
     assert_eq!(listed(&lobby).await, json!([]));
     for name in ["ana.game", "ben.game"] {
         said(&cluster, &["mod", "approve", name]).await;
     }
     let first = lobby.ask("module.list", json!({"limit": 1})).await.unwrap();
-    let rest = lobby.ask("module.list", json!({"cursor": first["cursor"]})).await.unwrap();
-    assert_eq!(json!([first["modules"][0]["module"], rest["modules"][0]["module"], rest["cursor"]]), json!(["ana.game", "ben.game", null]));
-    ana.publish(&puppet(&cluster, "second", r#"title: "Something else""#).await).await;
-    assert_eq!(listed(&lobby).await.as_array().unwrap().len(), 1, "other texts need another approval");
+    let rest = lobby
+        .ask("module.list", json!({"cursor": first["cursor"]}))
+        .await
+        .unwrap();
+    assert_eq!(
+        json!([
+            first["modules"][0]["module"],
+            rest["modules"][0]["module"],
+            rest["cursor"]
+        ]),
+        json!(["ana.game", "ben.game", null])
+    );
+    ana.publish(&puppet(&cluster, "second", r#"title: "Something else""#).await)
+        .await;
+    assert_eq!(
+        listed(&lobby).await.as_array().unwrap().len(),
+        1,
+        "other texts need another approval"
+    );
 
-    let (busy, spared) = (Seated::in_new(&cluster, 1, json!({"module": "ana.game"})).await, Seated::in_new(&cluster, 1, json!({"module": "ben.game"})).await);
-    busy.obey(json!([["commit"], ["job", "count", "later", {"afterMs": 3_600_000}]])).await;
+    let (busy, spared) = (
+        Seated::in_new(&cluster, 1, json!({"module": "ana.game"})).await,
+        Seated::in_new(&cluster, 1, json!({"module": "ben.game"})).await,
+    );
+    busy.obey(json!([["commit"], ["job", "count", "later", {"afterMs": 3_600_000}]]))
+        .await;
     busy.obey(json!({"busy": "cpu"})).await;
     said(&cluster, &["mod", "suspend", "ana", "--reason", "it loops"]).await;
     busy.player.push_of("match.ended").await;
     let jobs = cluster.ops(0).get("/v1/jobs").await.1;
     assert!(!jobs.to_string().contains("ana.game"), "{jobs}");
-    let refusal = busy.player.create_with(json!({"module": "ana.game"})).await.unwrap_err();
-    assert_eq!((&*refusal.code, &refusal.details["reason"]), ("module.not_found", &json!("suspended")));
-    assert!(call(&busy.player, "ana.game", json!([["counters", null]])).await.is_err());
+    let refusal = busy
+        .player
+        .create_with(json!({"module": "ana.game"}))
+        .await
+        .unwrap_err();
+    assert_eq!(
+        (&*refusal.code, &refusal.details["reason"]),
+        ("module.not_found", &json!("suspended"))
+    );
+    assert!(
+        call(&busy.player, "ana.game", json!([["counters", null]]))
+            .await
+            .is_err()
+    );
     let (status, refusal) = ana.publish(&component).await;
-    assert!(status == 403 && refusal["message"].as_str().unwrap().ends_with("it loops"), "{refusal}");
+    assert!(
+        status == 403 && refusal["message"].as_str().unwrap().ends_with("it loops"),
+        "{refusal}"
+    );
     assert!(spared.obey(json!("ticks")).await.is_u64());
     said(&cluster, &["mod", "resume", "ana"]).await;
     lobby.create("ana.game").await;
@@ -120,7 +240,11 @@ async fn the_operator_approves_and_suspends_and_a_suspension_ends_matches_and_jo
 #[tokio::test(flavor = "multi_thread")]
 async fn the_public_port_needs_its_key_tls_and_a_modders_token_and_signed_servers_run_no_mods_unasked() {
     let dir = tempfile::tempdir().unwrap();
-    let made = Command::new(rookery_binary()).current_dir(&dir).args(["module", "keygen"]).output().unwrap();
+    let made = Command::new(rookery_binary())
+        .current_dir(&dir)
+        .args(["module", "keygen"])
+        .output()
+        .unwrap();
     let cluster = builder(2)
         .set_on(0, "mods.public", true)
         .set_on(0, "releases.public", true)
@@ -142,10 +266,21 @@ async fn the_public_port_needs_its_key_tls_and_a_modders_token_and_signed_server
     ] {
         assert_eq!(plain(address, line, &headers, b"").await, status, "{line} {headers}");
     }
-    let (_, refusal) = cluster.ops(1).with_token(&ana.token).put("/v1/mod/modules", bundled("echo")).await;
+    let (_, refusal) = cluster
+        .ops(1)
+        .with_token(&ana.token)
+        .put("/v1/mod/modules", bundled("echo"))
+        .await;
     assert_eq!(refusal["code"], "module.unsigned");
     let player = cluster.node(1).guest(Encoding::Json).await;
-    assert_eq!(player.create_with(json!({"module": "ana.echo"})).await.unwrap_err().code, "module.unsigned");
+    assert_eq!(
+        player
+            .create_with(json!({"module": "ana.echo"}))
+            .await
+            .unwrap_err()
+            .code,
+        "module.unsigned"
+    );
     assert_eq!(listed(&player).await, json!([]));
 }
 
@@ -161,11 +296,24 @@ async fn a_mod_that_does_not_fit_the_game_is_refused_with_the_field() {
         said(&cluster, &["build", "match.js", "--out", "built.wasm"]).await;
         std::fs::read(cluster.dir().join("built.wasm")).unwrap()
     };
-    cluster.ops(0).publish(&build("base", "score: t.u16, round: t.u8", "hidden: 'of the studio'").await).await;
-    let ana = Modder::with_mod(&cluster, "ana", &build("fits", "score: t.u16, round: t.u8", "").await).await;
-    let (status, refusal) = ana.publish(&build("misfit", "round: t.u8", r#"title: "a\u202eb""#).await).await;
+    cluster
+        .ops(0)
+        .publish(&build("base", "score: t.int(), round: t.int()", "hidden: 'of the studio'").await)
+        .await;
+    let ana = Modder::with_mod(
+        &cluster,
+        "ana",
+        &build("fits", "score: t.int(), round: t.int()", "").await,
+    )
+    .await;
+    let (status, refusal) = ana
+        .publish(&build("misfit", "round: t.int()", r#"title: "a\u202eb""#).await)
+        .await;
     let reason = refusal["details"]["reason"].as_str().unwrap();
-    assert!(status == 400 && reason.contains("score") && reason.contains("`title` is one line"), "{refusal}");
+    assert!(
+        status == 400 && reason.contains("score") && reason.contains("`title` is one line"),
+        "{refusal}"
+    );
     let base = ana.ops.get("/v1/mod").await.1["base"].to_string();
     assert!(base.contains("score") && !base.contains("of the studio"), "{base}");
 }
@@ -177,9 +325,18 @@ async fn the_series_of_a_removed_module_go_and_come_back_with_it() {
     for _ in 0..2 {
         let (digest, id) = (cluster.publish("echo").await, player.create("echo").await);
         player.join(&id).await.unwrap();
-        eventually("its events are counted", async || ops.metric("rookery_match_events_total{module=\"echo\"}").await > Some(0.0)).await;
+        eventually("its events are counted", async || {
+            ops.metric("rookery_match_events_total{module=\"echo\"}").await > Some(0.0)
+        })
+        .await;
         ops.post(&format!("/v1/matches/{id}/end"), json!({})).await;
-        eventually("it is removed", async || ops.delete(&format!("/v1/modules/echo@{digest}")).await.0 == 200).await;
-        eventually("its series are gone", async || !ops.metrics().await.contains("module=\"echo\"")).await;
+        eventually("it is removed", async || {
+            ops.delete(&format!("/v1/modules/echo@{digest}")).await.0 == 200
+        })
+        .await;
+        eventually("its series are gone", async || {
+            !ops.metrics().await.contains("module=\"echo\"")
+        })
+        .await;
     }
 }

@@ -9,7 +9,13 @@ async fn set(cluster: &TestCluster, quotas: &str) {
 }
 
 async fn is_told(modder: &Modder, quota: &str) {
-    eventually(quota, async || modder.log().await.contains(&format!("ana has reached the quota `{quota}`"))).await;
+    eventually(quota, async || {
+        modder
+            .log()
+            .await
+            .contains(&format!("ana has reached the quota `{quota}`"))
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -18,12 +24,20 @@ async fn publishing_is_bounded_in_mods_versions_size_count_and_time() {
     let ana = Modder::with_mod(&cluster, "ana", bundled("echo")).await;
     let refusal = async |component: &[u8]| {
         let (_, refusal) = ana.publish(component).await;
-        format!("{} {}", refusal["code"].as_str().unwrap_or("none"), refusal["details"]["quota"].as_str().unwrap_or("-"))
+        format!(
+            "{} {}",
+            refusal["code"].as_str().unwrap_or("none"),
+            refusal["details"]["quota"].as_str().unwrap_or("-")
+        )
     };
     set(&cluster, "mods=2,versions=2").await;
     let player = cluster.node(0).guest(Encoding::Json).await;
     for version in 0..4 {
-        assert_eq!(refusal(&witness("memory", version)).await, "none -", "versions without matches make room");
+        assert_eq!(
+            refusal(&witness("memory", version)).await,
+            "none -",
+            "versions without matches make room"
+        );
         if version >= 2 {
             player.join(&player.create("ana.witness-memory").await).await.unwrap();
         }
@@ -31,11 +45,25 @@ async fn publishing_is_bounded_in_mods_versions_size_count_and_time() {
     assert_eq!(refusal(&witness("memory", 4)).await, "module.too_many versions");
     assert_eq!(refusal(bundled("duel")).await, "module.too_many mods");
     assert_eq!(refusal(b"no component").await, "module.invalid -");
-    let (_, slow) = cluster.ops(1).with_token(&ana.token).put("/v1/mod/modules", bundled("echo")).await;
-    assert!(slow["details"]["reason"].as_str().unwrap().contains("mods.compile_timeout"), "{slow}");
+    let (_, slow) = cluster
+        .ops(1)
+        .with_token(&ana.token)
+        .put("/v1/mod/modules", bundled("echo"))
+        .await;
+    assert!(
+        slow["details"]["reason"]
+            .as_str()
+            .unwrap()
+            .contains("mods.compile_timeout"),
+        "{slow}"
+    );
     for (quota, component, refused) in [
         ("module_size=1KiB", bundled("echo"), "too_large module_size"),
-        ("module_size=default,compile_time=1ms", bundled("ticker"), "rate_limited compile_time"),
+        (
+            "module_size=default,compile_time=1ms",
+            bundled("ticker"),
+            "rate_limited compile_time",
+        ),
         ("publishes=1", bundled("echo"), "rate_limited publishes"),
     ] {
         set(&cluster, quota).await;
@@ -50,31 +78,70 @@ async fn publishing_is_bounded_in_mods_versions_size_count_and_time() {
 async fn a_compiler_that_takes_too_much_memory_ends_alone() {
     let cluster = builder(1).set("mods.compile_memory", "1MiB").start().await;
     let (_, refusal) = Modder::add(&cluster, "ana").await.publish(bundled("arena")).await;
-    assert!(refusal["details"]["reason"].as_str().unwrap().contains("mods.compile_memory"), "{refusal}");
+    assert!(
+        refusal["details"]["reason"]
+            .as_str()
+            .unwrap()
+            .contains("mods.compile_memory"),
+        "{refusal}"
+    );
     cluster.publish("arena").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn matches_data_jobs_and_time_are_bounded_and_count_against_no_limit_of_the_game() {
-    let cluster = builder(1).set("limits.matches", 2).set("limits.created_per_player", 2).start().await;
+    let cluster = builder(1)
+        .set("limits.matches", 2)
+        .set("limits.created_per_player", 2)
+        .start()
+        .await;
     let component = puppet(&cluster, "game", "").await;
     cluster.ops(0).publish(&component).await;
-    let (ana, _ben) = (Modder::with_mod(&cluster, "ana", &component).await, Modder::with_mod(&cluster, "ben", &component).await);
+    let (ana, _ben) = (
+        Modder::with_mod(&cluster, "ana", &component).await,
+        Modder::with_mod(&cluster, "ben", &component).await,
+    );
     set(&cluster, "matches=2,stored=200KiB,jobs=3,operations=20,traffic=100KiB").await;
-    let (first, good) = (Seated::in_new(&cluster, 0, json!({"module": "ana.game"})).await, Seated::in_new(&cluster, 0, json!({"module": "ben.game"})).await);
+    let (first, good) = (
+        Seated::in_new(&cluster, 0, json!({"module": "ana.game"})).await,
+        Seated::in_new(&cluster, 0, json!({"module": "ben.game"})).await,
+    );
     first.player.create("ana.game").await;
-    let refusal = good.player.create_with(json!({"module": "ana.game"})).await.unwrap_err();
-    assert_eq!((&*refusal.code, &refusal.details["quota"]), ("match.too_many", &json!("matches")));
-    eventually("the game has all its room", async || first.player.create_with(json!({"module": "game"})).await.is_ok()).await;
+    let refusal = good
+        .player
+        .create_with(json!({"module": "ana.game"}))
+        .await
+        .unwrap_err();
+    assert_eq!(
+        (&*refusal.code, &refusal.details["quota"]),
+        ("match.too_many", &json!("matches"))
+    );
+    eventually("the game has all its room", async || {
+        first.player.create_with(json!({"module": "game"})).await.is_ok()
+    })
+    .await;
 
     let job = json!(["job", "count", "later", {"afterMs": 3_600_000}]);
     assert_eq!(first.obey(json!([["commit"], job, job, job, job])).await, "quota");
-    let put = async |key: u32| first.obey(json!([["commit"], ["put", null, "bag", key.to_string(), "x".repeat(50_000)]])).await;
+    let put = async |key: u32| {
+        first
+            .obey(json!([
+                ["commit"],
+                ["put", null, "bag", key.to_string(), "x".repeat(50_000)]
+            ]))
+            .await
+    };
     for key in 0..3 {
         assert_eq!(put(key).await["repeat"], false);
     }
     assert_eq!(put(3).await.as_str().or(put(4).await.as_str()), Some("quota"));
-    first.obey(json!([["commit"], ["delete", null, "bag", "0"], ["delete", null, "bag", "1"]])).await;
+    first
+        .obey(json!([
+            ["commit"],
+            ["delete", null, "bag", "0"],
+            ["delete", null, "bag", "1"]
+        ]))
+        .await;
     eventually("deleting has made room", async || put(5).await != "quota").await;
     for _ in 0..12 {
         first.obey(json!([["storage", "bag"], ["get", "2"]])).await;
@@ -90,7 +157,16 @@ async fn matches_data_jobs_and_time_are_bounded_and_count_against_no_limit_of_th
         is_told(&ana, quota).await;
     }
     let ticks = good.obey(json!("ticks")).await;
-    eventually("the other mod goes on", async || good.obey(json!("ticks")).await != ticks).await;
+    eventually("the other mod goes on", async || {
+        good.obey(json!("ticks")).await != ticks
+    })
+    .await;
     assert_eq!(cluster.node(0).log_lines("noise"), [""; 0]);
-    assert!(cluster.ops(0).metric("rookery_mod_quotas_reached_total{quota=\"cpu\"}").await > Some(0.0));
+    assert!(
+        cluster
+            .ops(0)
+            .metric("rookery_mod_quotas_reached_total{quota=\"cpu\"}")
+            .await
+            > Some(0.0)
+    );
 }
