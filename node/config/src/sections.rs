@@ -87,8 +87,8 @@ section! {
         /// Services that this node does not run: what is asked of them is answered `unavailable`. To see what depends on a service;
         /// leave it empty otherwise. A node without `backups` keeps no copies of matches, and its own matches get none.
         without: Vec<Service> = Vec::new(),
-        /// Whether the compiler follows the branch hints of modules, which make scripts faster. Turn it off if you run strangers' modules:
-        /// Wasmtime has not fuzzed that feature yet.
+        /// Whether the compiler follows the branch hints of modules, which make scripts faster. Wasmtime has not fuzzed that feature
+        /// yet, so mods never get it. Turn it off if you do not trust the game's own modules either.
         branch_hints: bool = true,
     }
 }
