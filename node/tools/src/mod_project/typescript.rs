@@ -121,7 +121,8 @@ fn new_row(schemas: &Schemas, row: &Declared) -> String {
             ("name", Kind::Scalar(FieldKind::Text)) => Some("name: player.name".into()),
             _ => Some(format!("{}: {}", key(name), zero(schemas, member)?)),
         });
-    format!("{name}.create({{ {} }})", values.collect::<Vec<String>>().join(", "))
+    let values: String = values.map(|value: String| format!("  {value},\n")).collect();
+    format!("{name}.create({{\n{values}}})")
 }
 
 fn zero(schemas: &Schemas, of: &Declared) -> Option<String> {

@@ -76,10 +76,8 @@ fn check_mods_of(name: &str, golden: &str, rust_extra: &Extra) {
         (own.tick_hz, own.pace(), own.max_players),
         (base.tick_hz, base.pace(), base.max_players)
     );
-    assert_eq!(
-        [property(&own.extra, "title"), property(&own.extra, "author")],
-        ["Capture flags", "ana"]
-    );
+    let texts = ["title", "author", "description"].map(|key| property(&own.extra, key));
+    assert_eq!(texts, ["Capture flags", "ana", &format!("A mod of {name}.")]);
 
     let (_dir, project) = new_mod(&answer, "rust");
     let files = [
