@@ -30,7 +30,7 @@ pub(crate) trait Imports {
     fn random_below(&mut self, limit: u32) -> u32;
     fn random_unit(&mut self) -> f64;
     fn log(&mut self, level: Level, line: &str);
-    /// Is no import: each side keeps its match's [`Misfits`](crate::inputs::Misfits).
+    /// Is no import: each side keeps its match's [`Misfits`](crate::inputs::misfits::Misfits).
     fn is_new_misfit(&mut self, kind: &str) -> bool;
     /// Is no import: each side keeps the id from the match's setup.
     fn match_id(&self) -> String;

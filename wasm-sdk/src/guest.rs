@@ -10,7 +10,7 @@ use std::cell::{Cell, OnceCell, RefCell};
 
 use crate::backend::audience::{RECORDING_REQUEST, watchers_in};
 use crate::context::{Context, Imports, Level, Place, take_cursor, take_reason};
-use crate::inputs::Misfits;
+use crate::inputs::misfits::Misfits;
 use crate::manifest::{Codec, Durability, Manifest};
 use crate::matches::Match;
 use crate::payload::Payload;
@@ -80,6 +80,10 @@ pub type Answer = fn(u32, Result<Vec<Entry>, Failure>);
 
 /// The methods of the [`Slot`] of a synced match.
 impl<M: Match> Root<M> {
+    pub fn manifest(&self) -> Manifest {
+        self.declare(M::manifest())
+    }
+
     pub fn prepare(&self) {
         tables::begin(self.shape, M::manifest().tick_hz);
     }

@@ -87,6 +87,7 @@
 
 mod check;
 mod decoded;
+pub(crate) mod misfits;
 mod packed;
 #[allow(missing_docs, reason = "public only for generated code")]
 mod shape;
@@ -108,9 +109,6 @@ use crate::context::{Context, Imports, Level};
 use crate::manifest::{Codec, Manifest};
 use crate::payload::Payload;
 use crate::types::Seat;
-
-/// The most lines that a match logs of its inputs.
-const KINDS_MAX: usize = 32;
 
 /// The key of a manifest's `extra` with the schema.
 pub(crate) const MANIFEST_KEY: &str = "packed-inputs";
@@ -172,20 +170,5 @@ impl Context {
             true => self.log(level, &format!("trouble:{kind}\t{}\t{line}", place.replace('\t', " "))),
             false => self.log(level, line),
         }
-    }
-}
-
-/// The kinds of misfits that a match has logged.
-#[derive(Debug, Default)]
-pub(crate) struct Misfits(Vec<String>);
-
-impl Misfits {
-    /// Notes a kind, and returns whether to log it.
-    pub(crate) fn is_new(&mut self, kind: &str) -> bool {
-        let is_new = self.0.len() < KINDS_MAX && self.0.iter().all(|told| told != kind);
-        if is_new {
-            self.0.push(kind.to_owned());
-        }
-        is_new
     }
 }

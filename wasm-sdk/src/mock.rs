@@ -71,7 +71,6 @@ use crate::context::{Context, Level, take_cursor, take_reason};
 use crate::manifest::Manifest;
 use crate::matches::Match;
 use crate::payload::Payload;
-use crate::synced::Root;
 use crate::synced::syncer::NOT_SYNCED;
 use crate::types::{
     Entry, FROM, Failure, Invitee, LeaveReason, PREVIOUS_SEAT, Player, Refusal, Role, STILL_STARTING, Saved, Seat,
@@ -286,7 +285,7 @@ impl<M: Match> Host<M> {
 
     /// Returns the manifest as a node gets it, with the schema of the synced state.
     pub fn manifest() -> Manifest {
-        root_of::<M>().map_or_else(M::manifest, Root::manifest)
+        root_of::<M>().map_or_else(M::manifest, |root| root.declare(M::manifest()))
     }
 
     /// Starts a match with these parameters.

@@ -11,7 +11,7 @@ use super::outputs::{Output, Request};
 use super::tables::Tables;
 use super::travellers::Travellers;
 use crate::context::{Imports, LOSSY, Level, Place, SCAN_AFTER};
-use crate::inputs::Misfits;
+use crate::inputs::misfits::Misfits;
 use crate::manifest::{Codec, Manifest};
 use crate::payload::Payload;
 use crate::synced::syncer::NOT_SYNCED;

@@ -8,7 +8,6 @@ use super::losses;
 use super::packer::{At, Packer, RowKey};
 use super::shape::{Form, Shape};
 use crate::manifest::Manifest;
-use crate::matches::Match;
 
 /// The most lines that one sync logs, because a call with too many fails. The rest follow later.
 const WARNINGS_MAX: usize = 4;
@@ -22,10 +21,10 @@ pub struct Root<M> {
     pub pack: fn(&M, &mut Packer),
 }
 
-impl<M: Match> Root<M> {
-    /// Returns the match's manifest with the schema of its state.
-    pub fn manifest(&self) -> Manifest {
-        M::manifest().extra("state", &Layout::of(self.shape).schema())
+impl<M> Root<M> {
+    /// Adds the schema of the state to the match's manifest.
+    pub(crate) fn declare(&self, manifest: Manifest) -> Manifest {
+        manifest.extra("state", &Layout::of(self.shape).schema())
     }
 }
 
