@@ -19,6 +19,7 @@ mod upgrade {
     mod kept;
     mod launch;
     mod metrics;
+    mod mods;
     mod outdated;
     mod patches;
     mod recordings;

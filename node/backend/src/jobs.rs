@@ -52,6 +52,8 @@ enum Outcome {
     Again(String),
     /// As `Again`, after at least so many milliseconds.
     NotBefore(String, u64),
+    /// It was not begun, because its modder is over a quota. It is never given up for that.
+    Postponed(String),
     /// An attempt on another node, or in a few seconds, may succeed.
     Doubted(String),
     /// No attempt will succeed until an operator has acted.
@@ -210,6 +212,8 @@ impl Runner {
                 let wait_ms = self.rules.wait_ms(held.attempts);
                 (error, wait_ms.map(|wait_ms| wait_ms.max(asked_ms.div_ceil(3) * 4)))
             }
+            // Many postponed jobs must not keep the store busy.
+            Outcome::Postponed(error) => (error, Some(1_000 * u64::from(held.attempts).min(60))),
             Outcome::Doubted(error) if held.attempts < DOUBTED_ATTEMPTS => (error, self.rules.wait_ms(held.attempts)),
             Outcome::Doubted(error) | Outcome::Refused(error) => (error, None),
         };

@@ -7,9 +7,11 @@
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use bytes::Bytes;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::mods::is_marked;
 use rookery_runtime::matches::event::Event;
 use rookery_runtime::matches::incident::Incidents;
 use rookery_runtime::matches::machine::{Applied, Match, NotUpgraded, Saved};
@@ -23,6 +25,9 @@ const TRIAL_CALLS: usize = 200;
 
 /// So many ticks and timers are tried however long they take.
 const CALLS_MIN: usize = 3;
+
+/// The calls that follow from one event of a mod may take as long as so many calls that use up their time.
+const CHAIN_CALLS: u64 = 10;
 
 /// A match between two events, in the form that any version of its module can continue from.
 #[derive(Debug, Clone)]
@@ -87,11 +92,27 @@ pub fn stays(reason: String) -> Refusal {
     .with("reason", reason)
 }
 
+/// Says so if this is too much CPU time for the calls that follow from one event, such as a `leave` for each kick. Only mods have that limit.
+pub(crate) fn overrun(part: &HostPart, cpu: Duration) -> Option<String> {
+    let start = part.start();
+    let most = Duration::from_micros(CHAIN_CALLS * start.limits.call_cpu_us);
+    (cpu > most && is_marked(start.match_id)).then(|| {
+        format!(
+            "the calls that follow from one event took more than {} ms",
+            most.as_millis()
+        )
+    })
+}
+
 /// Applies events with all that follows from them, up to the first failure.
 fn play(copy: &mut Match, began_ms: u64, now_ms: u64, mut events: VecDeque<Event>) -> Result<(), String> {
-    let mut applied = Applied::default();
+    let (mut applied, mut cpu) = (Applied::default(), Duration::ZERO);
     while let Some(event) = events.pop_front() {
         copy.apply(now_ms, event, &mut applied);
+        cpu += applied.cpu;
+        if let Some(why) = overrun(copy.part(), cpu) {
+            return Err(format!("the new version failed on a copy of the match: {why}"));
+        }
         let mut incidents = Incidents::default();
         incidents.note(copy.part().start(), &applied);
         if let Some((incident, failure)) = incidents.last().zip(applied.failure.as_ref()) {

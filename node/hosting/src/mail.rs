@@ -166,13 +166,8 @@ impl MailRouter {
             self.matches.executor.target_gone(from, to, Absence::NoPost);
             return false;
         }
-        if self
-            .matches
-            .context
-            .mods()
-            .of_match(from)
-            .is_some_and(|of| !self.admits(of, &message))
-        {
+        let of = self.matches.context.mods().of_match(from);
+        if of.as_ref().is_some_and(|of| !self.admits(of, &message)) {
             return false;
         }
         let node = match self.matches.executor.epoch_of(to) {
@@ -180,7 +175,9 @@ impl MailRouter {
             None => self.routes().get(&to).map(|owner| owner.node.clone()),
         };
         let Some(node) = node else {
-            self.search(from, to, need, None);
+            if of.as_ref().is_none_or(of_mods::pays_for_look_up) {
+                self.search(from, to, need, None);
+            }
             return false;
         };
         match self.send(&node, MailWord::Letter(Box::new(message))) {

@@ -85,6 +85,8 @@ pub struct Matches {
     pub(super) turns: super::promotion::Turns,
     /// Trials and rollbacks that play a copy at the same time.
     pub(super) trials: tokio::sync::Semaphore,
+    /// The same for all mods, one at a time.
+    pub(super) mod_trials: Arc<tokio::sync::Mutex<()>>,
     /// Matches, with their epochs, of which it is not known yet whether their rows say `running`.
     pub(super) unconfirmed: Mutex<HashSet<(MatchId, u64)>>,
     pub(super) lost: mpsc::Sender<MatchId>,
@@ -121,6 +123,7 @@ impl Matches {
             shared_pages: SharedPages::default(),
             catalog: Default::default(),
             turns: super::promotion::Turns::default(),
+            mod_trials: Arc::default(),
             trials: tokio::sync::Semaphore::new(std::thread::available_parallelism().map_or(1, |count| count.get())),
             context,
             member,

@@ -34,7 +34,7 @@ pub(crate) const OUTCOME_BYTES_MAX: usize = 16 << 10;
 /// What the record of a match is taken to add to the database beside its parameters and its outcome.
 pub(crate) const RECORD_BYTES: u64 = 512;
 
-/// How long a new match waits for its modder's CPU time.
+/// How long a new match waits for its modder's CPU time and operations. Its last commit is charged, and cannot wait.
 const START_WITHIN: Duration = Duration::from_secs(3);
 
 const ASK_WITHIN: Duration = Duration::from_secs(1);
@@ -76,7 +76,7 @@ impl Matches {
     /// Gives a mod's match its place on this node.
     pub(crate) async fn lodge(&self, of: &Mod, match_id: MatchId, is_new: bool) -> Result<Tenancy, Refusal> {
         if is_new {
-            let paced = of.pace(&[Quota::Cpu], START_WITHIN).await;
+            let paced = of.pace(&[Quota::Cpu, Quota::Operations], START_WITHIN).await;
             paced.map_err(|reached| reached.refusal(ErrorCode::RateLimited))?;
             of.check_runs()?;
         }

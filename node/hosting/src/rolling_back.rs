@@ -70,7 +70,7 @@ async fn try_rollback(matches: &Matches, match_id: MatchId, rollback: Box<Rollba
         return Err(Refusal::new(ErrorCode::ModuleNotFound, "the old version was removed"));
     }
     let module = old.clone();
-    let plan = matches.on_a_copy(move || {
+    let plan = matches.on_a_copy(match_id, move || {
         let until = Instant::now() + REPLAY_FOR;
         rollback.plan(&module, || Instant::now() < until)
     });

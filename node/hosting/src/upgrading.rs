@@ -13,13 +13,16 @@ use std::time::{Duration, Instant};
 use rookery_base::metrics::{PauseReason, UpgradeOutcome};
 use rookery_boxed::boxed;
 use rookery_cluster::retry;
+use rookery_config::Quota;
 use rookery_executor::executor::Switch;
 use rookery_executor::trial::stays;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::mods::is_marked;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 use rookery_protocol::trouble::{Occurrence, TroubleKind};
 use rookery_protocol::{Digest, MatchId};
 use rookery_runtime::wasm::Module;
+use rookery_runtime::wasm::thread_cpu_time;
 use rookery_store::{Cas, MatchRow, MatchStatus, Pin};
 
 use crate::matches::Matches;
@@ -90,11 +93,26 @@ impl Matches {
         }
     }
 
-    /// Plays a copy of a match on a thread that may block, when a processor is free for it.
+    /// Plays a copy of a match on a thread that may block, when a processor is free for it. A modder pays for it as for compiling.
     pub(super) async fn on_a_copy<T: Send + 'static>(
         &self,
+        match_id: MatchId,
         play: impl FnOnce() -> Result<T, String> + Send + 'static,
     ) -> Result<T, String> {
+        if is_marked(match_id) {
+            let of = self.context.mods().of_match(match_id).ok_or("the match is over")?;
+            let turn = Arc::clone(&self.mod_trials).lock_owned().await;
+            if let Some((_, reached)) = of.modder().rest(&[Quota::CompileTime]) {
+                return Err(reached.message);
+            }
+            let played = crate::mods::behind_the_game(move || {
+                let (_turn, played) = (turn, play());
+                of.modder()
+                    .charge(Quota::CompileTime, thread_cpu_time().as_micros() as u64);
+                played
+            });
+            return played.await.map_err(|refusal| refusal.message)?;
+        }
         let _turn = self.trials.acquire().await;
         let played = tokio::task::spawn_blocking(play).await;
         played.map_err(|error| format!("playing a copy was cut short: {error}"))?
@@ -123,7 +141,10 @@ pub async fn upgrade_with(matches: Arc<Matches>, match_id: MatchId, digest: Dige
                 upgrading.context.metrics().match_upgraded(UpgradeOutcome::Refused);
             }
             let reason = refusal.details.get("reason").and_then(|reason| reason.as_str());
-            tracing::warn!(target = %match_id, %digest, %refusal, reason, "a match was not upgraded");
+            // A modder has it in their own log.
+            if !is_marked(match_id) {
+                tracing::warn!(target = %match_id, %digest, %refusal, reason, "a match was not upgraded");
+            }
         }
         let _ = told.send(upgraded);
     });
@@ -184,7 +205,7 @@ async fn try_and_switch(matches: &Arc<Matches>, row: &MatchRow, module: Module, 
 
 async fn try_on_a_copy(matches: &Matches, match_id: MatchId, module: Module) -> Result<(), Refusal> {
     let portable = matches.executor.save_for(match_id, module.clone()).await?;
-    let tried = matches.on_a_copy(move || {
+    let tried = matches.on_a_copy(match_id, move || {
         let until = Instant::now() + TRIAL_FOR;
         portable.try_out(&module, || Instant::now() < until)
     });

@@ -210,17 +210,17 @@ impl Mod {
             1 + commit.ops.len() as u64 + (bytes + answer) / OPERATION_BYTES,
         );
         self.admit_players(players).await?;
-        // A mod that is over its quota must be able to delete.
+        // A mod that is over its quota must be able to delete. Such a commit leaves its key, so it has a limit too.
         let only_deletes = !commit.ops.is_empty()
             && answer < ROW_BYTES
             && commit
                 .ops
                 .iter()
                 .all(|op| matches!(op, Op::Value(change) if change.value.is_none()));
-        match only_deletes {
-            true => self.note_deleted(),
-            false => self.admit_bytes(bytes + answer + ROW_BYTES)?,
+        if only_deletes {
+            self.note_deleted();
         }
+        self.admit_bytes_within(bytes + answer + ROW_BYTES, if only_deletes { 2 } else { 1 })?;
         self.admit_jobs(jobs).await
     }
 
@@ -229,8 +229,13 @@ impl Mod {
     /// # Errors
     /// The quota `stored`.
     pub fn admit_bytes(&self, bytes: u64) -> Result<(), Reached> {
+        self.admit_bytes_within(bytes, 1)
+    }
+
+    fn admit_bytes_within(&self, bytes: u64, times_the_quota: u64) -> Result<(), Reached> {
         let mut state = self.modder.state();
-        if state.stored() + bytes > self.modder.limit_in(&state, Quota::Stored) {
+        let limit = self.modder.limit_in(&state, Quota::Stored);
+        if state.stored() + bytes > limit.saturating_mul(times_the_quota) {
             state.wants_measure = true;
             return Err(self.modder.reach_in(&mut state, Quota::Stored));
         }

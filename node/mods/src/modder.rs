@@ -69,6 +69,8 @@ pub struct Modder {
     pub compiling: tokio::sync::Mutex<()>,
     /// Held during a publication, which has the whole mod in memory.
     pub publishing: tokio::sync::Mutex<()>,
+    /// Held by the one look-up of a name that waits for the quota.
+    pub finding: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
@@ -114,6 +116,7 @@ impl Modder {
             calls: Semaphore::new(CALLS_MAX),
             compiling: tokio::sync::Mutex::default(),
             publishing: tokio::sync::Mutex::default(),
+            finding: tokio::sync::Mutex::default(),
         })
     }
 

@@ -102,6 +102,10 @@ impl Cache {
         self.dir.open(&self.name(digest)).is_ok()
     }
 
+    pub(super) fn remove(&self, digest: Digest) {
+        let _ = std::fs::remove_file(self.dir.path().join(self.name(digest)));
+    }
+
     /// Stores compiled code. A failure only costs the next start a compilation, so it is logged and ignored.
     fn store(&self, digest: Digest, code: Option<&impl Code>) {
         let path = self.dir.path().join(self.name(digest));

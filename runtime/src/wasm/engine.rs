@@ -126,6 +126,11 @@ impl Engine {
         self.cache().is_some_and(|cache| cache.has(digest))
     }
 
+    /// Removes the cached code of this component, so that it counts as not compiled.
+    pub fn forget(&self, digest: Digest) {
+        self.cache().inspect(|cache| cache.remove(digest));
+    }
+
     pub(super) fn wasmtime(&self) -> &wasmtime::Engine {
         &self.shared.wasmtime.0
     }

@@ -52,6 +52,13 @@ export default class {
 
   receive(ctx, _sender, data) {
     ctx.send("everyone", { heard: data });
+    if (data !== "chain") return;
+    this.busy = "leave";
+    for (let bot = 0; bot < 100; bot++) ctx.kick(ctx.addBot("bot"), "chain");
+  }
+
+  leave() {
+    if (this.busy === "leave") for (let step = 0; step < 1e9; step++) this.sum = step;
   }
 
   signal(ctx, signal) {

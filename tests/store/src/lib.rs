@@ -138,6 +138,7 @@ mod links;
 mod losses;
 mod matches;
 mod migrations;
+mod mods;
 mod modules;
 mod names;
 mod opening;

@@ -55,7 +55,11 @@ impl Backend {
             seed,
             outside,
         } = peer::decode(arguments).ok()?;
-        let _waiting = self.admit(&call).ok()?;
+        let of = self.running_mod(&call.module);
+        let _place = match &of {
+            Some(of) => Ok(of.modder().calls.try_acquire().ok()?),
+            None => Err(self.admit(&call).ok()?),
+        };
         let loaded = self.calls.modules.current(self.matches.modules(), &call).await.ok()?;
         let key = CallKey::new(self, &call, &loaded.name, session).ok()?.with_key(key);
         let (mut runs, mut log) = (Runs::new(self, &call, &loaded, &key).ok()?, Log::new());

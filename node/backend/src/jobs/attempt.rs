@@ -8,9 +8,10 @@ use rookery_config::Quota;
 use rookery_protocol::MatchId;
 use rookery_protocol::client::JsonText;
 use rookery_protocol::error::ErrorCode;
+use rookery_protocol::mods::is_mod;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 use rookery_store::personal::PLAYER_ERASED;
-use rookery_store::{JobRow, JobTarget, MATCH_ENDED};
+use rookery_store::{JobRow, JobTarget, MATCH_ENDED, MatchRow};
 
 use super::Outcome;
 use crate::endpoints::{EndpointError, Reply, Webhook};
@@ -21,6 +22,9 @@ const SIGNAL_WITHIN: Duration = Duration::from_secs(10);
 /// An endpoint that asks for a longer wait gets this one.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(6 * 3_600);
 
+/// How long a mod's job waits for its modder's quota. Other modders' jobs need its place.
+const PACED_WITHIN: Duration = Duration::from_millis(100);
+
 pub(super) async fn attempt(backend: &Arc<Backend>, job: &JobRow) -> Outcome {
     let of = match backend.context.mods().of_stored(&job.module).await {
         Ok(of) => of,
@@ -30,9 +34,8 @@ pub(super) async fn attempt(backend: &Arc<Backend>, job: &JobRow) -> Outcome {
         if let Err(refusal) = of.check_runs() {
             return Outcome::Refused(refusal.message);
         }
-        // Without a wait: other modders' jobs need this place.
-        if let Some((rest, reached)) = of.modder().rest(&[Quota::Operations, Quota::Cpu]) {
-            return Outcome::NotBefore(reached.message, rest.as_millis() as u64);
+        if let Err(reached) = of.pace(&[Quota::Operations, Quota::Cpu], PACED_WITHIN).await {
+            return Outcome::Postponed(reached.message);
         }
         of.modder().charge(Quota::Operations, 2);
     }
@@ -126,14 +129,18 @@ async fn send(backend: &Backend, webhook: Webhook<'_>) -> Outcome {
 }
 
 async fn signal(backend: &Backend, job: &JobRow, target: &str) -> Outcome {
-    let row = match backend.context.store().get_match(target).await {
+    // To a mod, the matches of others do not exist.
+    let config = backend.context.config();
+    let is_kin = |row: &MatchRow| config.namespace(&row.module) == config.namespace(&job.module);
+    let exists = |row: &MatchRow| !is_mod(&job.module) || is_kin(row);
+    let found = backend.context.store().get_match(target).await;
+    let row = match found.map(|row| row.filter(exists)) {
         Ok(Some(row)) => row,
         Ok(None) => return Outcome::Doubted("no match has this id, and no live match this name".into()),
         Err(error) => return Outcome::Again(error.to_string()),
     };
     // A match takes the signal for the operator's word, and may award something for it.
-    let config = backend.context.config();
-    if config.namespace(&row.module) != config.namespace(&job.module) {
+    if !is_kin(&row) {
         let cause =
             "a module signals its own matches, and those of modules that share its namespace (modules.NAME.namespace)";
         return Outcome::Refused(cause.into());

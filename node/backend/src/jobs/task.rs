@@ -182,6 +182,7 @@ impl Driver {
             Outcome::Done => String::new(),
             Outcome::Again(cause)
             | Outcome::NotBefore(cause, _)
+            | Outcome::Postponed(cause)
             | Outcome::Doubted(cause)
             | Outcome::Refused(cause) => cause.clone(),
         };

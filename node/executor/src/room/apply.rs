@@ -22,6 +22,7 @@ use super::log::mark_visitors_lines;
 use super::mail::failure_of;
 use super::upgrade_watch::Finding;
 use super::{MatchEnd, Room, RoomEffect};
+use crate::trial::overrun;
 
 /// A call that was cut off is free up to this much processor time. Undoing it takes less for a match of ordinary size.
 /// For one that cost more, the thread decides where and when the match goes on.
@@ -347,9 +348,17 @@ impl Room {
         }
     }
 
-    /// Applies all follow-ups of the last events.
+    /// Applies all follow-ups of the last events. Nothing can make a match rest between them, so a mod's match ends if they take too long.
     pub(super) fn run_follow_ups(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        while self.run_follow_up(now_ms, out) {}
+        let began = self.counts.cpu;
+        while self.run_follow_up(now_ms, out) {
+            if let Some(why) = overrun(self.game.part(), self.counts.cpu - began)
+                && self.life.end().is_none()
+            {
+                (self.log).report(now_ms, TroubleKind::Budget, format!("the match is ended: {why}"), out);
+                self.end(now_ms, EndReason::Operator, out);
+            }
+        }
     }
 
     /// Applies the follow-ups of the last event up to the second call of the guest. The others are left to the next

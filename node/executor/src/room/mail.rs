@@ -35,6 +35,9 @@ pub(crate) const IN_FLIGHT_MAX: usize = 64;
 /// moved.
 pub(crate) const RESEND_AFTER_MS: u64 = 1_000;
 
+/// While so many names are being looked up, mail that may be lost begins no further look-up.
+const LOOKUPS_MAX: usize = 256;
+
 /// What a room keeps of its mail besides the host's part. All of it may be lost with the room.
 #[derive(Debug, Default)]
 pub(super) struct Mailbox {
@@ -133,7 +136,7 @@ impl Mailbox {
             Ok(to) => (Some(to), false),
             Err(_) => self.lossy.route(part.now_ms(), target, data),
         };
-        if is_unknown {
+        if is_unknown && self.lookups.len() < LOOKUPS_MAX {
             self.look_up(target, out);
         }
         out.extend(to.map(|to| lossy_mail(part, kin, to, data.clone())));

@@ -13,9 +13,16 @@ use rookery_protocol::peer::{MailBody, MailMessage};
 
 use super::{MailRouter, ROUTES_MAX};
 
+/// Charges a look-up of a match, unless the modder is in debt. The sender then tries again later.
+pub(super) fn pays_for_look_up(of: &Mod) -> bool {
+    let may = of.modder().rest(&[Quota::Operations]).is_none();
+    of.modder().charge(Quota::Operations, u64::from(may));
+    may
+}
+
 impl MailRouter {
     /// Whether a mod's message may be sent now. If its target is not known yet, it is looked up and the sender resends.
-    pub(super) fn admits(self: &Arc<Self>, of: Mod, message: &MailMessage) -> bool {
+    pub(super) fn admits(self: &Arc<Self>, of: &Mod, message: &MailMessage) -> bool {
         let (from, to) = (message.from, message.to);
         let row = match message.body {
             MailBody::Tell { .. } => "mail.tell",
@@ -31,13 +38,16 @@ impl MailRouter {
         };
         match is_own {
             Some(true) => return true,
-            Some(false) => self.refuse(&of, row, from, to),
-            None if of.modder().rest(&[Quota::Operations]).is_some() => {}
+            Some(false) => self.refuse(of, row, from, to),
+            None if !pays_for_look_up(of) => {}
             None => {
-                of.modder().charge(Quota::Operations, 1);
+                let of = of.clone();
                 let router = Arc::clone(self);
                 self.spawn(async move {
                     match router.matches.context.store().read_match(to).await {
+                        Ok(Some(target)) if !target.status.is_live() && target.module == of.name() => {
+                            router.matches.executor.target_gone(from, to, Absence::Gone);
+                        }
                         Ok(Some(target)) => {
                             let mut known = router.mods_of_targets.lock();
                             if known.len() >= ROUTES_MAX {
@@ -74,8 +84,13 @@ impl MailRouter {
                 .iter()
                 .chain(reaches_others.then_some(&name))
             {
+                let turn = of.modder().finding.lock().await;
+                if matches.executor.epoch_of(sender).is_none() || of.check_runs().is_err() {
+                    break;
+                }
                 let _ = of.pace(&[Quota::Operations], Duration::MAX).await;
                 of.modder().charge(Quota::Operations, 1);
+                drop(turn);
                 if let Ok(Some(row)) = retry::until_answered(|| matches.context.store().get_match(name), |_| {}).await {
                     found = Ok(row.id);
                     break;

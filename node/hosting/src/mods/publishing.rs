@@ -188,8 +188,6 @@ impl Matches {
                 }
             }
         }
-        // The trials of the upgrades run outside of the matches' threads.
-        modder.charge(Quota::CompileTime, began.elapsed().as_micros() as u64);
         (upgraded, left)
     }
 

@@ -44,6 +44,8 @@ pub(crate) struct ModCode {
     /// One child at a time. Of all publications only one waits for it, so that players come first.
     compiling: Arc<tokio::sync::Mutex<()>>,
     publishing: tokio::sync::Mutex<()>,
+    /// What the child has now. Its code may be in the cache before it has passed.
+    in_child: Arc<Mutex<Option<Digest>>>,
     /// One mod at a time is read from the store, or from the cache.
     reading: tokio::sync::Mutex<()>,
 }
@@ -67,6 +69,7 @@ impl ModCode {
             loaded: Mutex::default(),
             compiling: Arc::default(),
             publishing: tokio::sync::Mutex::default(),
+            in_child: Arc::default(),
             reading: tokio::sync::Mutex::default(),
         }
     }
@@ -152,7 +155,7 @@ impl ModCode {
             None => self.order.engine().map(|new| self.engine.get_or_init(|| new).clone())?,
         };
         let _own_turn = modder.compiling.lock().await;
-        let turn = match engine.has_compiled(digest) {
+        let turn = match *self.in_child.lock() != Some(digest) && engine.has_compiled(digest) {
             true => None,
             false => Some(Arc::clone(&self.compiling).lock_owned().await),
         };
@@ -162,10 +165,14 @@ impl ModCode {
         let envelope = read().await?;
         if let Some(turn) = turn {
             let (order, modder, bytes) = (self.order.clone(), Arc::clone(modder), envelope.bytes().clone());
+            let (engine, in_child) = (engine.clone(), Arc::clone(&self.in_child));
+            *in_child.lock() = Some(digest);
             // It keeps the turn and is charged even if its caller gives up.
             let compiled = blocking(move || {
                 let (_turn, began) = (turn, Instant::now());
-                let compiled = order.run(&bytes);
+                // The child writes the code before it runs any, and may have met its limits only then.
+                let compiled = order.run(&bytes).inspect_err(|_| engine.forget(digest));
+                *in_child.lock() = None;
                 modder.charge(Quota::CompileTime, began.elapsed().as_micros() as u64);
                 compiled
             });

@@ -16,18 +16,22 @@ use rookery_executor::room::PARKED_TOO_LONG;
 use rookery_gossip::MemberState;
 use rookery_ownership::row::Swap;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::mods::is_marked;
 use rookery_protocol::peer::{self, PeerRequest, UpBody};
 use rookery_protocol::{MatchId, NodeLife};
 use rookery_runtime::wasm::Module;
 use rookery_store::{Cas, Configuration, FinalStatus, Finish, MatchRow, ParkedEntry, ParkedImage, Sign, StoreError};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::image::ParkedMatch;
 use super::queue::{BATCHES_MAX, Queue, Taker};
 use super::shortfall;
 use crate::matches::Matches;
 use crate::modules::Purpose;
+
+/// How long a batch waits for the code of its mods.
+const MODS_WITHIN: Duration = Duration::from_millis(100);
 use crate::under_way::Mark;
 
 /// How often the list is read while matches are parked.
@@ -240,11 +244,26 @@ struct Claim {
 
 async fn resume_batch(matches: Arc<Matches>, ids: Vec<MatchId>, is_stalled: bool) -> Result<usize, StoreError> {
     let store = matches.context.store();
-    let images = store.read_parked(&ids).await?;
-    let mut modules = BTreeMap::new();
-    for digest in BTreeSet::from_iter(images.iter().map(|parked| parked.row.digest)) {
-        modules.insert(digest, matches.modules.load(digest, Purpose::RunningMatch).await);
+    let mut images = store.read_parked(&ids).await?;
+    let (mut modules, mut mods) = (BTreeMap::new(), Vec::new());
+    for (digest, is_mod) in BTreeSet::from_iter(
+        images
+            .iter()
+            .map(|parked| (parked.row.digest, is_marked(parked.row.id))),
+    ) {
+        let loader = matches.modules.clone();
+        let loading = async move { (digest, loader.load(digest, Purpose::RunningMatch).await) };
+        match is_mod {
+            true => mods.push(tokio::spawn(loading)),
+            false => modules.extend([loading.await]),
+        }
     }
+    // The game's matches wait for no compiler of mods. Those go on compiling, and their matches are resumed by a later pass.
+    let until = Instant::now() + MODS_WITHIN;
+    for loading in mods {
+        modules.extend(timeout_at(until, loading).await.into_iter().flatten());
+    }
+    images.retain(|parked| modules.contains_key(&parked.row.digest));
     let preparing = images
         .into_iter()
         .map(|parked| prepare(&matches, modules[&parked.row.digest].clone(), parked, is_stalled));

@@ -510,3 +510,39 @@ async fn a_zone_takes_its_name_from_a_match_that_had_claimed_it_before() {
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_modders_token_is_refused_on_every_route_that_is_not_its_own() {
+    let cluster = builder(1).start().await;
+    let ana = Modder::add(&cluster, "ana").await;
+    let (_, document) = cluster.ops(0).get("/v1/openapi.json").await;
+    let mut refused = 0;
+    for (route, methods) in document["paths"].as_object().unwrap() {
+        let path = Vec::from_iter(
+            route
+                .split('/')
+                .map(|part| if part.starts_with('{') { "ana" } else { part }),
+        )
+        .join("/");
+        for (method, operation) in methods.as_object().unwrap() {
+            let (status, answer) = match method.as_str() {
+                "get" => ana.ops.get(&path).await,
+                "post" => ana.ops.post(&path, json!({})).await,
+                "put" => ana.ops.put(&path, "{}").await,
+                _ => ana.ops.delete(&path).await,
+            };
+            let is_open = ["/healthz", "/readyz", "/v1/openapi.json", "/v1/operator"].contains(&route.as_str());
+            if operation["x-class"] == "mod" {
+                assert!(route == "/v1/mod" || route.starts_with("/v1/mod/"), "{route}");
+            } else if !is_open {
+                assert_eq!(
+                    (status, &answer["code"]),
+                    (403, &json!("forbidden")),
+                    "{method} {route}"
+                );
+                refused += 1;
+            }
+        }
+    }
+    assert!(refused > 60, "{refused}");
+}

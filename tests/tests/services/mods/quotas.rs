@@ -170,3 +170,18 @@ async fn matches_data_jobs_and_time_are_bounded_and_count_against_no_limit_of_th
             > Some(0.0)
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn calls_that_cause_each_other_do_not_outlast_the_quota() {
+    let cluster = builder(1).start().await;
+    let ana = Modder::with_mod(&cluster, "ana", &puppet(&cluster, "game", "maxPlayers: 200").await).await;
+    let to = Seated::in_new(&cluster, 0, json!({"module": "ana.game"})).await;
+    let from = Seated::in_new(&cluster, 0, json!({"module": "ana.game"})).await;
+    from.tell(json!([["mail"], ["tell", 7, to.id, "chain"]])).await;
+    eventually("the match is ended", async || {
+        ana.log()
+            .await
+            .contains("the calls that follow from one event took more than 500 ms")
+    })
+    .await;
+}

@@ -163,7 +163,7 @@ async fn every_route_takes_its_own_class_alone_and_every_change_leaves_an_entry(
     for (route, line) in &lines {
         let is_change = !line.starts_with("GET ");
         let is_audited = is_change || route.need == Need::Class(Class::Erase);
-        let mut callers = vec![("ops.token", ROOT, true)];
+        let mut callers = vec![("ops.token", ROOT, route.need != Class::Mod.into())];
         callers.extend(named.iter().map(|(class, token)| {
             let may = match class {
                 Class::Release => route.need == Need::Nothing || route.path.starts_with("/v1/releases"),
