@@ -401,6 +401,24 @@ export interface Region {
   nodes: string[];
 }
 
+/** A mod. A stranger has written its texts: show them as text, never as markup. */
+export interface ListedModule {
+  /** Its name, `MODDER.NAME`. */
+  module: string;
+  /** The modder, as the operator has named them. */
+  modder: string;
+  /** The version in its manifest. */
+  version: string;
+  /** Up to 64 characters; its name if the manifest has none. */
+  title: string;
+  /** Up to 64 characters; the modder if the manifest has none. */
+  author: string;
+  /** Up to 500 characters. */
+  description: string;
+  /** The players who are connected to its matches, as of a few seconds ago. */
+  players: number;
+}
+
 /** A moment that a match has marked. */
 export interface Mark {
   /** The match time. */
@@ -826,6 +844,13 @@ export interface Requests {
   };
   /** Lists the regions and their nodes. Measure the round trip to a node of each, and pass the times as `rtt` of `queue.join`. */
   "region.list": Record<never, never>;
+  /** Lists the mods, those with the most players first. Start one like any match: its `module` goes into `match.quick` or `match.create`. Refused with `bad_message`. */
+  "module.list": {
+    /** How many mods to list, at most 200. Default: 100. */
+    limit?: number;
+    /** The `cursor` of the previous page. Default: the first mod. */
+    cursor?: string;
+  };
   /** Returns a match's link, by which it can be watched and replayed, but not joined. Refused with `match.not_found`. */
   "watch.link": {
     /** The match's id, name or room code. */
@@ -928,6 +953,7 @@ export interface AnswerTo {
   "notification.list": "notification.listed";
   "notification.read": "notification.marked";
   "region.list": "region.listed";
+  "module.list": "module.listed";
   "watch.link": "watch.linked";
   "watch.join": "watch.joined";
   "watch.leave": "watch.left";
@@ -1237,6 +1263,13 @@ export interface Answers {
   "region.listed": {
     /** The regions. */
     regions: Region[];
+  };
+  /** Answer to `module.list`. A page of mods. */
+  "module.listed": {
+    /** The mods. */
+    modules: ListedModule[];
+    /** Present if more mods remain. */
+    cursor?: string;
   };
   /** Answer to `watch.link`. A match's link. */
   "watch.linked": {

@@ -9,9 +9,9 @@ pub enum ModuleRequest {
     ///
     /// Answered by `module.listed`. Refused with `bad_message` for a cursor that is not from an answer.
     List {
-        /// The most mods in the answer: 100 by default, and at most 200.
+        /// How many mods to list, at most 200. Default: 100.
         limit: Option<u32>,
-        /// The `cursor` of the answer before, for the next page.
+        /// The `cursor` of the previous page. Default: the first mod.
         cursor: Option<String>,
     },
 }

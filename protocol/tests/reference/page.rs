@@ -21,7 +21,7 @@ pub(crate) struct Reference {
 }
 
 /// The parts of the page: what their `type`s have before the dot, and their headings.
-pub(crate) const FAMILIES: [(&[&str], &str); 15] = [
+pub(crate) const FAMILIES: [(&[&str], &str); 16] = [
     (&["session"], "Sessions"),
     (&["match"], "Matches"),
     (&["queue"], "Queues"),

@@ -848,7 +848,7 @@ fn both_encodings_say_the_same() {
 #[test]
 fn every_kind_of_message_is_among_the_golden_ones() {
     let kinds: std::collections::BTreeSet<_> = messages().iter().map(|(_, _, message)| message.kind()).collect();
-    assert_eq!(kinds.len(), 66);
+    assert_eq!(kinds.len(), 67);
 }
 
 #[test]
