@@ -1,4 +1,4 @@
-// What the server says about matches and worlds that the player has not joined.
+// What the server says about matches, mods and worlds that the player has not joined.
 
 #nullable enable
 
@@ -117,6 +117,58 @@ namespace Rookery
 
         /// <summary><c>running</c>, <c>sleeping</c> or <c>waiting</c>. Later versions may add others.</summary>
         public string Status { get; }
+    }
+
+    /// <summary>A page of mods.</summary>
+    public sealed class ModPage
+    {
+        internal ModPage(Json json)
+        {
+            Modules = json["modules"].Items.Select(item => new ListedModule(item)).ToList();
+            Cursor = json["cursor"].AsStringOrNull();
+        }
+
+        /// <summary>The mods, those with the most players first.</summary>
+        public IReadOnlyList<ListedModule> Modules { get; }
+
+        /// <summary>What asks for the next page; <c>null</c> on the last.</summary>
+        public string? Cursor { get; }
+    }
+
+    /// <summary>A mod. A stranger has written its texts: show them with rich text turned off.</summary>
+    public sealed class ListedModule
+    {
+        internal ListedModule(Json json)
+        {
+            Module = json["module"].AsString();
+            Modder = json["modder"].AsString();
+            Version = json["version"].AsString();
+            Title = json["title"].AsString();
+            Author = json["author"].AsString();
+            Description = json["description"].AsString();
+            Players = json["players"].AsInt();
+        }
+
+        /// <summary>Its name, <c>MODDER.NAME</c>, by which a match of it is started.</summary>
+        public string Module { get; }
+
+        /// <summary>The modder, as the operator has named them.</summary>
+        public string Modder { get; }
+
+        /// <summary>The version in its manifest.</summary>
+        public string Version { get; }
+
+        /// <summary>Its title, of up to 64 characters.</summary>
+        public string Title { get; }
+
+        /// <summary>Its author, as the manifest names them, in up to 64 characters.</summary>
+        public string Author { get; }
+
+        /// <summary>Its description, of up to 500 characters.</summary>
+        public string Description { get; }
+
+        /// <summary>How many players are connected to its matches, as of a few seconds ago.</summary>
+        public int Players { get; }
     }
 
     /// <summary>A world.</summary>

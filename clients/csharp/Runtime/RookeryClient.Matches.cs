@@ -89,6 +89,13 @@ namespace Rookery
             return new MatchWatch(this, MessageOf("match.list", fields), show ?? throw new ArgumentNullException(nameof(show)));
         }
 
+        /// <summary>Lists the mods, those with the most players first. The <paramref name="cursor"/> is that of the page before.</summary>
+        public Task<ModPage> ListModsAsync(int? limit = null, string? cursor = null, CancellationToken cancellation = default)
+        {
+            var fields = new Json { ["limit"] = (double?)limit, ["cursor"] = cursor };
+            return RequestAsync("module.list", fields, answer => new ModPage(answer), cancellation);
+        }
+
         /// <summary>Lists the worlds with their zones.</summary>
         public Task<IReadOnlyList<WorldInfo>> ListWorldsAsync(CancellationToken cancellation = default) =>
             RequestAsync<IReadOnlyList<WorldInfo>>("world.list", null, answer => answer["worlds"].Items.Select(world => new WorldInfo(world)).ToList(), cancellation);

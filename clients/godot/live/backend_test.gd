@@ -24,6 +24,12 @@ func test_a_board_lists_the_scores() -> void:
 	check_equal((await ana.leaderboard_friends("tally", "points")).value.map(row), [[1, "Ana", 3]])
 
 
+func test_mods_are_listed() -> void:
+	var client := await guest()
+	check_equal(succeeds(await client.list_mods({"limit": 1})).value.modules, [])
+	fails(await client.list_mods({"cursor": "none"}), "bad_message")
+
+
 func test_two_players_chat() -> void:
 	var ana := await guest()
 	var bo := await guest("", urls[1])

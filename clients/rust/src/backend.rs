@@ -3,6 +3,7 @@
 
 pub(crate) mod current;
 pub(crate) mod leaderboard;
+pub(crate) mod mods;
 pub(crate) mod names;
 pub(crate) mod notifications;
 mod regions;

@@ -51,6 +51,7 @@ mod world;
 pub use account::{Account, TokenSource};
 pub use backend::current::{CurrentPlaces, OwnMatchPage};
 pub use backend::leaderboard::Leaderboard;
+pub use backend::mods::ModPage;
 pub use backend::names::FoundPlayers;
 pub use backend::notifications::Inbox;
 pub use command::Status;
@@ -64,8 +65,8 @@ pub use rookery::{Connect, Rookery, Room, token_source};
 pub use rookery_datagrams::Transport;
 pub use rookery_protocol::client::{
     CurrentSeat, DatagramOffer, Encoding, FoundPlayer, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry,
-    LeaderboardPage, ListedMatch, Notification, NotificationPage, OwnMatch, PayloadCodec as Codec, Region, Relation,
-    RelationKind, RelationPage, RelationState, ReservedSeat, Role, WaitingTicket,
+    LeaderboardPage, ListedMatch, ListedModule, Notification, NotificationPage, OwnMatch, PayloadCodec as Codec,
+    Region, Relation, RelationKind, RelationPage, RelationState, ReservedSeat, Role, WaitingTicket,
 };
 pub use rookery_state::Key;
 pub use tap::{Tap, Tapped};

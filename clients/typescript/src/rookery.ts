@@ -363,6 +363,11 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     return watchMatches(this, filter, show, (error) => this.#report(error));
   }
 
+  /** Lists a page of the mods, those with the most players first. Strangers write their texts: show them as text, never as markup. */
+  mods(query: Requests["module.list"] = {}, signal?: AbortSignal): Promise<Answers["module.listed"]> {
+    return this.request("module.list", query, signal);
+  }
+
   async worlds(signal?: AbortSignal): Promise<WorldState[]> {
     return (await this.request("world.list", {}, signal)).worlds;
   }

@@ -91,7 +91,7 @@ export class Cluster {
   nodes: string[] = [];
   /** The nodes' Unix time less the clock's. */
   epoch = 1_800_000_000_000;
-  /** The answer to `match.list`. */
+  /** The answer to `match.list` and `module.list`. */
   listed: Message = { type: "match.listed", matches: [] };
   /** The state of a host, if it is not healthy. */
   readonly hosts = new Map<string, "dead" | "draining">();
@@ -304,6 +304,7 @@ export class Cluster {
         ];
       }
       case "match.list":
+      case "module.list":
         return [this.listed];
       default:
         return [{ type: "session.pong", now: this.unixMs }];

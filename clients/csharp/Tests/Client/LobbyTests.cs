@@ -1,4 +1,4 @@
-// The list of matches, the server's time, and handlers that are attached after `SyncAsync`.
+// The lists of matches and mods, the server's time, and handlers that are attached after `SyncAsync`.
 
 #nullable enable
 
@@ -89,6 +89,28 @@ namespace Rookery.Tests.Client
             var found = mine.Result.Matches.Single();
             Check.Equal((match.Id, "Bo", "sleeping", "b"), (found.Match, found.Label["turn"].AsString(), found.Status, mine.Result.Cursor));
             Check.Equal(("a", 0), (rig.Socket.Last("match.mine")["cursor"].AsString(), rig.Socket.Count("match.leave")));
+        }
+
+        [Test]
+        public static void ModsAreListedByPages()
+        {
+            var rig = Rig.Online();
+            var listing = rig.Client.ListModsAsync(1, "a");
+            var listed = new Json
+            {
+                ["module"] = "ana.ctf",
+                ["modder"] = "ana",
+                ["version"] = "1.0.0",
+                ["title"] = "Flags",
+                ["author"] = "Ana",
+                ["description"] = "Take theirs.",
+                ["players"] = 3,
+            };
+            rig.Answer("module.list", new Json { ["type"] = "module.listed", ["modules"] = Json.Array(listed), ["cursor"] = "b" });
+            var (mod, asked) = (Rig.Result(listing).Modules.Single(), rig.Socket.Last("module.list"));
+            Check.Equal(("ana.ctf", "ana", "1.0.0", 3), (mod.Module, mod.Modder, mod.Version, mod.Players));
+            Check.Equal(("Flags", "Ana", "Take theirs."), (mod.Title, mod.Author, mod.Description));
+            Check.Equal((1, "a", "b"), (asked["limit"].AsInt(), asked["cursor"].AsString(), listing.Result.Cursor));
         }
 
         private static Json Listed(string match) => new Json { ["type"] = "match.listed", ["matches"] = Json.Array(new Json { ["match"] = match }) };

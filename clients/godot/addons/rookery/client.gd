@@ -55,6 +55,7 @@ const _OPTIONS := {
 	"queue": ["properties", "query", "party", "rtt", "ctx", "resume"],
 	"a list of matches": ["module", "label", "joinable", "limit"],
 	"mine": ["module", "limit", "cursor"],
+	"a list of mods": ["limit", "cursor"],
 	"a leaderboard": ["limit", "bucket", "period"],
 }
 # Nodes with a higher priority see each frame's messages.
@@ -267,6 +268,14 @@ func watch_matches(filter := {}) -> RookeryMatchList:
 	var list := RookeryMatchList.new(_driver, filter)
 	_lists.append(list)
 	return list
+
+
+## Lists a page of the mods, those with the most players first. The result's value has [code]modules[/code], and
+## [code]cursor[/code] unless it is the last page. [param query] may have [code]limit[/code] and [code]cursor[/code].
+## Strangers write the texts of mods: never show them as BBCode.
+func list_mods(query := {}) -> RookeryResult:
+	_check_options("a list of mods", query)
+	return await _call("list_mods", _driver.request.bind("module.list", query), "*")
 
 
 ## Joins a chat channel, such as [code]room:lobby[/code]. With [param since], the stored lines above that number come

@@ -1,4 +1,4 @@
-//! Tests of the client's live list of matches and of the server's time.
+//! Tests of the client's live list of matches, of its list of mods, and of the server's time.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
@@ -43,6 +43,29 @@ async fn a_watched_list_reports_changes_only_and_goes_on_through_errors_and_reco
         json!([*connection > 1, asked["module"], asked["shared"]]),
         json!([true, "duel", true])
     );
+}
+
+#[tokio::test]
+async fn mods_are_listed_page_by_page() {
+    let server = Server::start(|connection, asked| match asked["type"].as_str() {
+        Some("module.list") if asked["cursor"] == "next" => {
+            vec![json!({"type": "module.listed", "id": asked["id"], "modules": []})]
+        }
+        Some("module.list") => {
+            let listed = json!({
+                "module": "ana.ctf", "modder": "ana", "version": "1.0.0", "title": "Flags", "author": "Ana", "description": "",
+                "players": 3,
+            });
+            vec![json!({"type": "module.listed", "id": asked["id"], "modules": [listed], "cursor": "next"})]
+        }
+        _ => opens(connection, asked),
+    })
+    .await;
+    let game = server.guest().await;
+    let first = game.mods(Value::Null).await.unwrap();
+    assert_eq!((&*first.modules[0].module, first.modules[0].players), ("ana.ctf", 3));
+    let last = game.mods(json!({"cursor": first.cursor})).await.unwrap();
+    assert_eq!((last.modules, last.cursor), (vec![], None));
 }
 
 #[tokio::test]
