@@ -5,12 +5,13 @@ import { readControls } from "./controls.ts";
 import { draw, ORB } from "./draw.ts";
 import { beam, sparks, trails } from "./effects.ts";
 import { colourOf, showPauses, showScores, showStatus, signIn } from "./page.ts";
-import { openMatch } from "./watching.ts";
+import { mod, offerMods, openMatch } from "./watching.ts";
 
 const PLACES_SHOWN = 6;
 const NEWS_MS = 3000;
 
 const game = await signIn();
+offerMods(game);
 const match = await openMatch(game);
 showPauses(match);
 const synced = await sync(match, State);
@@ -34,14 +35,16 @@ synced.onShown("ships", {
 
 let news = { text: "", untilMs: 0 };
 match.on("data", (data) => {
-  news = { text: data.news, untilMs: performance.now() + NEWS_MS };
+  // A mod may send anything.
+  if (typeof data?.news === "string") news = { text: data.news, untilMs: performance.now() + NEWS_MS };
 });
 
 function showText(): void {
   const pilots = [...synced.state.pilots].sort(([, one], [, other]) => other.score - one.score);
   const lines = pilots.map(([seat, { name, score }], place) => ({ seat, text: `${place + 1}. ${name}: ${score}` }));
   showScores(lines.filter(({ seat }, place) => place < PLACES_SHOWN || seat === match.seat));
-  if (match.isOver) showStatus("The match is over. Reload to fly again.");
+  if (match.isOver && mod) showStatus("This mod's match has ended. Reload to fly again, or go back to the game.");
+  else if (match.isOver) showStatus("The match is over. Reload to fly again.");
   else if (performance.now() < news.untilMs) showStatus(news.text);
   else if (!scene.ships.has(match.seat)) showStatus("This view follows no pilot");
   else showStatus(scene.ships.get(match.seat)?.isShielded ? "Your shield holds until you fire" : "");

@@ -1,11 +1,18 @@
-// Watching and replaying. Both give a match like any other, so the rest of the page does not know of them.
+// Watching, replaying and mods. Each gives a match like any other, so the rest of the page hardly knows of them.
 
-import type { Match, Rookery } from "@rookery/client";
+import type { ListedModule, Match, Rookery, RookeryError } from "@rookery/client";
 import type { Replay, WatchedMatch } from "@rookery/client/watch";
 import { name, type Types } from "rookery/game";
-import { element, showLink } from "./page.ts";
+import { element, showLink, showStatus } from "./page.ts";
 
 const query = new URLSearchParams(location.search);
+
+/** The mod that the page's address names, as in `?mod=ana.ctf`. */
+export const mod = query.get("mod");
+
+/** How often the open list of mods is refreshed, and how often the page otherwise asks whether there are any. */
+const LIST_MS = 10_000;
+const LOOK_MS = 60_000;
 
 /** Shows the message for five seconds, unless another one replaces it. */
 function showError({ message }: Error): void {
@@ -13,11 +20,12 @@ function showError({ message }: Error): void {
   setTimeout(() => (banner.hidden ||= banner.textContent === message), 5000);
 }
 
-/** Watches or replays the match that the page's address names. Without one, it plays. */
+/** Watches or replays the match that the page's address names. Without one, it plays the game or a mod. */
 export async function openMatch(game: Rookery): Promise<Match<Types>> {
   const [watched, replayed] = [query.get("watch"), query.get("replay")];
   if (watched) return watch(game, watched);
   if (replayed) return replay(game, replayed);
+  if (mod) return playMod(game, mod);
   // After a reload, this leads back to the same match.
   const match = await game.quick<Types>(name);
   showLink(game, match, "watch");
@@ -69,4 +77,77 @@ function followPilots(match: WatchedMatch<Types> | Replay<Types>): void {
   };
   match.on("players", follow);
   follow();
+}
+
+/** A mod has no links to watch and replay: the server refuses both unless the operator has granted them. */
+async function playMod(game: Rookery, module: string): Promise<Match<Types>> {
+  Object.assign(element("mod"), { textContent: `Playing ${module.slice(0, 64)}`, hidden: false });
+  element("back").hidden = false;
+  addEventListener("error", ({ error, message }) => showStatus(`This mod cannot be played: ${error?.message ?? message}`));
+  return game.quick<Types>(module).catch(async (error: RookeryError) => {
+    if (error.code !== "forbidden") throw error;
+    // The mod's manifest has no quick play.
+    const { matches } = await game.matches({ module, joinable: true });
+    return game.join<Types>(matches.find(({ locked }) => !locked)?.match ?? (await game.create(module)));
+  });
+}
+
+/** Shows the button "Mods" while the server has any, and keeps their list up to date while it is open. */
+export function offerMods(game: Rookery): void {
+  const [dialog, opener, list] = [element<HTMLDialogElement>("mods"), element("open-mods"), element("mod-list")];
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  let asking: AbortController | undefined;
+
+  async function show(cursor?: string): Promise<void> {
+    clearTimeout(timer);
+    asking?.abort();
+    asking = new AbortController();
+    const { signal } = asking;
+    const page = await game.mods({ limit: dialog.open ? 50 : 1, cursor }, signal).catch((error: RookeryError) => error);
+    if (signal.aborted) return;
+    timer = setTimeout(() => show(cursor), dialog.open ? LIST_MS : LOOK_MS);
+    if (page instanceof Error) {
+      if (dialog.open) list.replaceChildren(textOf("li", "", `The mods cannot be listed: ${page.message}`));
+      return;
+    }
+    if (cursor && page.modules.length === 0) return show();
+    opener.hidden = page.modules.length === 0;
+    if (opener.hidden) dialog.close();
+    Object.assign(element("first-mods"), { hidden: !cursor, onclick: () => show() });
+    Object.assign(element("more-mods"), { hidden: !dialog.open || !page.cursor, onclick: () => show(page.cursor) });
+    const focused = list.querySelector<HTMLAnchorElement>("a:focus")?.href;
+    list.replaceChildren(...page.modules.map(entryOf));
+    [...list.querySelectorAll("a")].find(({ href }) => href === focused)?.focus({ preventScroll: true });
+  }
+
+  opener.onclick = () => {
+    // With the focus on this button, the key that fires would open the list again.
+    opener.blur();
+    dialog.showModal();
+    show();
+  };
+  element("close-mods").onclick = () => dialog.close();
+  dialog.onclose = () => show();
+  // Keys and thumbs in the list do not steer the ship.
+  dialog.onkeydown = dialog.onpointerdown = (event: Event) => event.stopPropagation();
+  show();
+}
+
+function entryOf({ module, title, author, description, players }: ListedModule): HTMLElement {
+  const link = Object.assign(document.createElement("a"), { href: `?${new URLSearchParams({ mod: module })}` });
+  link.append(
+    textOf("bdi", "title", title),
+    textOf("bdi", "author", author),
+    textOf("bdi", "description", description),
+    // Anybody can claim to be any author, but the operator has chosen the first part of the name.
+    textOf("span", "players", `${module} · ${players} online`),
+  );
+  const entry = document.createElement("li");
+  entry.append(link);
+  return entry;
+}
+
+/** Strangers write the texts of mods, so they never become markup. */
+function textOf(tag: string, className: string, textContent: string): HTMLElement {
+  return Object.assign(document.createElement(tag), { className, textContent });
 }
