@@ -171,6 +171,28 @@ declare namespace Api {
     matches: number;
     compiled: string[];
   };
+  type Mod = {
+    name: string;
+    state: string;
+    version: string;
+    title: string;
+    author: string;
+    description: string;
+    approved: boolean;
+    suspended: string | null;
+    stored_bytes: number;
+  };
+  type Modder = { modder: string; has_token: boolean; expires_at: number | null; suspended: string | null; grants: string[]; mods: Mod[] };
+  type Quota = { quota: string; limit: number; used: number | null; reached: number };
+  type ModTrouble = { module: string; kind: string; count: number; example: string };
+  type ModderDetail = Modder & {
+    needs_approval: boolean;
+    base: { module: string } | null;
+    quotas: Quota[];
+    matches: { id: string; module: string; version: string; players: number }[];
+    trouble: ModTrouble[];
+  };
+  type ModLine = { at_us: number; module: string; source: string; level: string; text: string };
   type Queue = { queue: string; waiting: number; oldest_ms: number; former: string | null };
   type Zone = { zone: string; match: string | null; owner: string | null; state: string; players: number; neighbours?: string[] };
   type World = { world: string; online: boolean; why?: string; zones: Zone[] };

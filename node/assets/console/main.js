@@ -11,6 +11,7 @@ import { clusterPage } from "./pages/cluster.js";
 import { contentPage } from "./pages/content.js";
 import { jobsPage } from "./pages/jobs.js";
 import { matchesPage } from "./pages/matches.js";
+import { modsPage } from "./pages/mods.js";
 import { modulesPage, rolloutNotice } from "./pages/modules.js";
 import { playersPage } from "./pages/players.js";
 import { queuesPage, worldsPage } from "./pages/queues.js";
@@ -27,6 +28,7 @@ const PAGES = [
   ["Matches", matchesPage],
   ["Players", playersPage],
   ["Modules", modulesPage],
+  ["Mods", modsPage],
   ["Queues", queuesPage],
   ["Worlds", worldsPage],
   ["Content", contentPage],

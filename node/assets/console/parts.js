@@ -11,9 +11,9 @@ import { changed, go, here } from "./place.js";
 export const PAGE_LEN = 50;
 
 const TONES = {
-  good: ["ready", "running", "online", "applied", "current", "kept"],
+  good: ["ready", "running", "online", "applied", "current", "kept", "live"],
   warn: ["joining", "draining", "leaving", "suspect", "starting", "moving", "parked", "waits", "refused", "muted", "warn", "watched"],
-  bad: ["dead", "failed", "lost", "missing", "offline", "banned", "error", "expired", "returned", "stuck"],
+  bad: ["dead", "failed", "lost", "missing", "offline", "banned", "error", "expired", "returned", "stuck", "suspended"],
 };
 
 /**
@@ -52,7 +52,7 @@ export const matchLink = (id, name) => link(path`#/matches/${id}`, name ? h("bdi
 /** @type {(id: string, name?: string | null) => Child} */
 export const playerLink = (id, name) => link(path`#/players/${id}`, name ? h("bdi", {}, name) : code(id));
 /** @type {(name: string) => Child} */
-export const moduleLink = (name) => link(path`#/modules/${name}`, name);
+export const moduleLink = (name) => link(name.includes(".") ? path`#/mods/${name}` : path`#/modules/${name}`, name);
 /** @type {(of: { version?: string, digest: string }) => Child} */
 export const version = (of) => [of.version, " ", quiet(code(short(of.digest)))];
 /** @param {string} text */

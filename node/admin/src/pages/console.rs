@@ -41,6 +41,7 @@ const FILES: &[File] = files! {
     "/console/pages/jobs.js", "text/javascript; charset=utf-8", "console/pages/jobs.js";
     "/console/pages/match.js", "text/javascript; charset=utf-8", "console/pages/match.js";
     "/console/pages/matches.js", "text/javascript; charset=utf-8", "console/pages/matches.js";
+    "/console/pages/mods.js", "text/javascript; charset=utf-8", "console/pages/mods.js";
     "/console/pages/modules.js", "text/javascript; charset=utf-8", "console/pages/modules.js";
     "/console/pages/player.js", "text/javascript; charset=utf-8", "console/pages/player.js";
     "/console/pages/players.js", "text/javascript; charset=utf-8", "console/pages/players.js";
