@@ -107,6 +107,7 @@ fn webhook(path: &str) -> Webhook<'_> {
     Webhook {
         id: "job-1",
         module: "shop",
+        is_of_server: false,
         endpoint: "studio",
         event: "item.\"bought\"",
         path: Some(path),
@@ -274,6 +275,7 @@ async fn a_webhook_goes_over_tls_only_to_a_trusted_host_and_another_library_veri
         .verify(body.as_bytes(), &headers)
         .unwrap();
     assert_eq!(headers["webhook-id"], "job-1");
-    let expected = r#"{"type":"item.\"bought\"","timestamp":"2027-01-15T08:00:00.123Z","data":{"é":1}}"#;
+    let expected =
+        r#"{"type":"item.\"bought\"","timestamp":"2027-01-15T08:00:00.123Z","module":"shop","data":{"é":1}}"#;
     assert_eq!(body, expected);
 }

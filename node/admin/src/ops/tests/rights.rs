@@ -138,7 +138,7 @@ async fn every_route_takes_its_own_class_alone_and_every_change_leaves_an_entry(
     assert!(lines.len() > 60, "the table is not read");
 
     // At once, since an unknown named token waits for the next reading.
-    let (entries, unknown) = (office.entries(1).await, crate::tokens::draw());
+    let (entries, unknown) = (office.entries(1).await, crate::tokens::draw(crate::tokens::PREFIX));
     for token in [None, Some("open sesame!"), Some(&*unknown), Some(&*revoked)] {
         let asked = lines.iter().map(|(_, line)| office.ask_with(token, line, &[], ""));
         for ((route, line), (status, _)) in lines.iter().zip(futures_util::future::join_all(asked).await) {
@@ -351,7 +351,13 @@ async fn guesses_share_a_few_readings_of_the_database() {
     let (began, before) = (std::time::Instant::now(), office.readings.load(Ordering::Relaxed));
     let guesser = async || {
         for _ in 0..3 {
-            assert_eq!(office.ask(&crate::tokens::draw(), "GET /v1/cluster", "").await.0, 401);
+            assert_eq!(
+                office
+                    .ask(&crate::tokens::draw(crate::tokens::PREFIX), "GET /v1/cluster", "")
+                    .await
+                    .0,
+                401
+            );
         }
     };
     futures_util::future::join_all((0..30).map(|_| guesser())).await;
