@@ -88,11 +88,12 @@ fn game(template: Template) -> (Files, &'static str) {
                 "client/controls.ts",
                 "client/draw.ts",
                 "client/effects.ts",
+                "client/mods.ts",
                 "client/watching.ts"
             ),
             "An arena of ships, orbs and beams, with 30 bots. Each player is sent only what is near (`shared/state.ts`). Your own ship and shots\n\
              answer at once (`client/main.ts`), and a beam hits what you saw, up to half a second late (`shoot` in `match.ts`).\n\
-             Others can watch and replay a match by its link (`client/watching.ts`).",
+             Others can watch and replay a match by its link (`client/watching.ts`). The page lists the server's mods (`client/mods.ts`).",
         ),
         Template::Physics => (
             game!(

@@ -340,3 +340,14 @@ async fn the_series_of_a_removed_module_go_and_come_back_with_it() {
         .await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_mod_of_arena_fits_it() {
+    let cluster = builder(1).set("mods.base", "game").start().await;
+    said(&cluster, &["new", "game", "--lang", "ts", "--template", "arena"]).await;
+    said(&cluster, &["deploy", "game", "--no-page"]).await;
+    let token = Modder::add(&cluster, "ana").await.token;
+    said(&cluster, &["new", "ctf", "--mod", "--lang", "ts", "--token", &token]).await;
+    let deployed = said(&cluster, &["deploy", "ctf", "--token", &token]).await;
+    assert!(deployed.contains("ana.ctf"), "{deployed}");
+}

@@ -4,8 +4,9 @@ import { State } from "../shared/state.ts";
 import { readControls } from "./controls.ts";
 import { draw, ORB } from "./draw.ts";
 import { beam, sparks, trails } from "./effects.ts";
+import { offerMods } from "./mods.ts";
 import { colourOf, showPauses, showScores, showStatus, signIn } from "./page.ts";
-import { mod, offerMods, openMatch } from "./watching.ts";
+import { mod, openMatch } from "./watching.ts";
 
 const PLACES_SHOWN = 6;
 const NEWS_MS = 3000;

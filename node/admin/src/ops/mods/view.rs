@@ -10,11 +10,17 @@ use rookery_protocol::Digest;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::mods::{ModLine, ModMatch, ModTrouble};
 use rookery_rules::jobs::modder_lane;
+use rookery_state::{inputs, schema, steps};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What a modder may read of the base's `extra`: its schemas, and the pace of its inputs.
-const SHOWN_KEYS: [&str; 4] = ["state", "inputs", "paced-hz", "paced-except"];
+const SHOWN_KEYS: [&str; 4] = [
+    schema::MANIFEST_KEY,
+    inputs::MANIFEST_KEY,
+    steps::HZ_KEY,
+    steps::EXCEPT_KEY,
+];
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ModdersRequest {
