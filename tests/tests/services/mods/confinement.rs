@@ -518,6 +518,9 @@ async fn a_modders_token_is_refused_on_every_route_that_is_not_its_own() {
     let (_, document) = cluster.ops(0).get("/v1/openapi.json").await;
     let mut refused = 0;
     for (route, methods) in document["paths"].as_object().unwrap() {
+        if ["/healthz", "/readyz", "/v1/openapi.json", "/v1/operator"].contains(&route.as_str()) {
+            continue;
+        }
         let path = Vec::from_iter(
             route
                 .split('/')
@@ -531,10 +534,9 @@ async fn a_modders_token_is_refused_on_every_route_that_is_not_its_own() {
                 "put" => ana.ops.put(&path, "{}").await,
                 _ => ana.ops.delete(&path).await,
             };
-            let is_open = ["/healthz", "/readyz", "/v1/openapi.json", "/v1/operator"].contains(&route.as_str());
             if operation["x-class"] == "mod" {
                 assert!(route == "/v1/mod" || route.starts_with("/v1/mod/"), "{route}");
-            } else if !is_open {
+            } else {
                 assert_eq!(
                     (status, &answer["code"]),
                     (403, &json!("forbidden")),
