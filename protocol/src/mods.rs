@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::MatchId;
 
+/// The key of a manifest's `extra` under which a game tells modders what its schemas do not.
+pub const NOTES_KEY: &str = "for-modders";
+
 /// The longest name of a modder, and of a mod without its prefix. Together they are no longer than any module's name.
 pub const MODDER_LEN_MAX: usize = 24;
 pub const OWN_NAME_LEN_MAX: usize = 39;
@@ -89,6 +92,8 @@ pub struct ModMatch {
     pub id: MatchId,
     pub module: String,
     pub version: String,
+    /// In hex. It tells deploys of one version apart.
+    pub digest: String,
     /// Those who are connected.
     pub players: u32,
 }

@@ -28,7 +28,8 @@ await play("mods.mjs", ConsoleTab, 480, async (stage, { first: binary, second: d
   const player = await stage.tab("the player", { viewport: { width: 720, height: 480 } });
   const { page } = player;
   page.setDefaultTimeout(ARRIVE_MS);
-  const plays = (module) => page.waitForFunction((module) => globalThis.synced?.state.ships.has(match.seat) && match.module === module, module);
+  const plays = (module) =>
+    page.waitForFunction((module) => globalThis.synced?.state.ships.has(match.seat) && match.module === module, module);
 
   await check("the page of `arena` lists a mod with its markup as text, and plays it", async () => {
     await page.goto(node.url);

@@ -134,6 +134,7 @@ impl Matches {
                 version: module
                     .map(|module| module.manifest().version.clone())
                     .unwrap_or_default(),
+                digest: listing.digest.to_string(),
                 players,
             });
         }

@@ -89,7 +89,14 @@ impl<'a> ModProject<'a> {
     }
 
     fn readme(&self, ops: &str, test: &str, [rules, schema, tests]: [&str; 3]) -> (&'static str, String) {
-        let of_base = include_str!("mod_project/texts/base.md.txt");
+        let mut of_base = include_str!("mod_project/texts/base.md.txt").to_owned();
+        if let Some(notes) = self
+            .base()
+            .and_then(|base| property(base, rookery_protocol::mods::NOTES_KEY))
+        {
+            of_base += "\n## From the game's authors\n\n";
+            of_base.extend(notes.chars().filter(|&c| c == '\n' || !c.is_control()));
+        }
         let text = filled(
             include_str!("mod_project/texts/README.md.txt"),
             &[

@@ -42,7 +42,11 @@ export default class {
         for (let count = 0; count < 100; count++) console.warn("noise", count);
         break;
       case 3:
-        for (let count = 0; count < 2; count++) ctx.commit().put(null, "hoard", `${ctx.random.below(1e9)}`, LARGE).catch(ignore);
+        for (let count = 0; count < 2; count++)
+          ctx
+            .commit()
+            .put(null, "hoard", `${ctx.random.below(1e9)}`, LARGE)
+            .catch(ignore);
         break;
       case 4: {
         const commit = ctx.commit();

@@ -90,13 +90,28 @@ export async function beside({ binary, logs, rounds, seconds }, { project, arena
   const compare = (what, key, limit) => note(what, both(key)[0], { without: both(key)[1], limit });
   compare("20 greedy modders: an input of `arena` is applied, p99 (ms)", "inputMs", 1.3);
   compare("a ping of its players, p99 (ms)", "pingMs");
-  note("their inputs and pings that failed or had no answer", loud.reduce((sum, turn) => sum + turn.lost, 0), { limit: 0 });
+  note(
+    "their inputs and pings that failed or had no answer",
+    loud.reduce((sum, turn) => sum + turn.lost, 0),
+    { limit: 0 },
+  );
   compare("an input of the well-behaved mod is applied, p99 (ms)", "goodMs");
-  note(`its ticks a second in the worst round, of ${TICK_HZ}`, Math.min(...loud.map((turn) => turn.goodHz)), { limit: 0.98 * TICK_HZ, isLeast: true });
+  note(`its ticks a second in the worst round, of ${TICK_HZ}`, Math.min(...loud.map((turn) => turn.goodHz)), {
+    limit: 0.98 * TICK_HZ,
+    isLeast: true,
+  });
   note("`rookery deploy` of the game, with its build (s)", deployMs / 1000);
   note("from a suspension of all to the end of their matches (s)", stopMs / 1000, { limit: 5 });
   const details = await Promise.all(hogs.map(({ modder }) => node.ask("GET", `mods/${modder.name}`)));
-  const reached = Object.groupBy(details.flatMap(({ quotas }) => quotas.filter(({ reached }) => reached)), ({ quota }) => quota);
-  note("modders who reached each quota", Object.entries(reached).map(([quota, all]) => `${quota} ${all.length}`).join(", "));
+  const reached = Object.groupBy(
+    details.flatMap(({ quotas }) => quotas.filter(({ reached }) => reached)),
+    ({ quota }) => quota,
+  );
+  note(
+    "modders who reached each quota",
+    Object.entries(reached)
+      .map(([quota, all]) => `${quota} ${all.length}`)
+      .join(", "),
+  );
   site.close();
 }

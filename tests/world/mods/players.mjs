@@ -21,10 +21,10 @@ async function play(module, matches) {
       const timed = async (times, type, fields) => {
         const [began, counts] = [performance.now(), isMeasuring];
         felt.lost += counts;
-        await game.request(type, fields).then(
-          () => counts && (times.push(performance.now() - began), felt.lost--),
-          () => {},
-        );
+        const answer = await game.request(type, fields).catch((error) => error);
+        if (!counts || answer instanceof Error) return;
+        times.push(performance.now() - began);
+        felt.lost--;
       };
       const data = () => ({ type: "fly", x: Math.round(Math.random() * 2 - 1), y: 0, aim: Math.random(), fire: true });
       const match = id;
@@ -46,5 +46,13 @@ isMeasuring = false;
 console.log("{}");
 await sleep(1000);
 const p99 = (times) => times.toSorted((a, b) => a - b)[Math.ceil(times.length * 0.99) - 1];
-console.log(JSON.stringify({ inputMs: p99(game.inputs), pingMs: p99(game.pings), lost: game.lost, goodMs: p99(good.inputs), ids: [...game.ids, ...good.ids] }));
+console.log(
+  JSON.stringify({
+    inputMs: p99(game.inputs),
+    pingMs: p99(game.pings),
+    lost: game.lost,
+    goodMs: p99(good.inputs),
+    ids: [...game.ids, ...good.ids],
+  }),
+);
 process.exit();

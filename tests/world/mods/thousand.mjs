@@ -21,7 +21,12 @@ const residentMiB = ({ pid }) => Number(/VmRSS:\s*(\d+)/.exec(readProc(pid, "sta
 export async function among({ binary, logs, mods }, { arena }, note) {
   const site = new Site(join(logs, "thousand"));
   const postgres = await new Postgres(site, "postgres").startEmpty();
-  const cluster = await Cluster.ofThree({ dir: site.dir, logs: site.logs, binary, settings: { ...UNLIMITED, "store.url": storeUrl(postgres) } });
+  const cluster = await Cluster.ofThree({
+    dir: site.dir,
+    logs: site.logs,
+    binary,
+    settings: { ...UNLIMITED, "store.url": storeUrl(postgres) },
+  });
   site.onClose(() => cluster.kill());
   const { nodes } = await cluster.start();
   const nodeOf = (number) => nodes[number % nodes.length];
@@ -31,7 +36,10 @@ export async function among({ binary, logs, mods }, { arena }, note) {
     const game = await guest(nodeOf(number));
     const match = await game.quick(mod);
     const timer = setInterval(() => match.send({ type: "fly", x: 1, y: 0, aim: 0, fire: true }), 100);
-    site.onClose(() => (clearInterval(timer), game.close()));
+    site.onClose(() => {
+      clearInterval(timer);
+      game.close();
+    });
   }
   await sleep(SETTLE_MS);
   const before = nodes.map(residentMiB);

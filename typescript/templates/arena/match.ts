@@ -2,7 +2,20 @@
 
 import type { Context, Gates, Manifest, Match, Player, Seat } from "rookery";
 import { autopilot, chooseFoe } from "./shared/autopilot.ts";
-import { act, CELL, CELLS, CHARGES_MAX, cellAt, distance, type Point, SIZE, STEP_HZ, targetsOf, trace } from "./shared/flying.ts";
+import {
+  act,
+  CELL,
+  CELLS,
+  CHARGES_MAX,
+  cellAt,
+  distance,
+  FOR_MODDERS,
+  type Point,
+  SIZE,
+  STEP_HZ,
+  targetsOf,
+  trace,
+} from "./shared/flying.ts";
 import { FULL_HP, Ship, type Shot, State } from "./shared/state.ts";
 import { type Controls, Inputs, type Types } from "./shared/types.ts";
 
@@ -36,6 +49,7 @@ export default class Arena implements Match<Types> {
     durability: "replicated",
     accepts: "namespace",
     failingPlayers: "remove",
+    extra: { "for-modders": FOR_MODDERS },
   };
   static schema = State;
   static inputs = Inputs;

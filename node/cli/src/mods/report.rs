@@ -59,11 +59,16 @@ fn quota_row(view: &QuotaView) -> Vec<String> {
             .parse::<Quota>()
             .map_or(amount.to_string(), |quota| quota.show(amount))
     };
+    let period = match view.quota.parse() {
+        Ok(Quota::Publishes | Quota::CompileTime) => " an hour",
+        Ok(Quota::Cpu | Quota::Traffic | Quota::Operations | Quota::LogLines) => " a second",
+        _ => "",
+    };
     let reached = or_dash((view.reached > 0).then_some(view.reached));
     vec![
         printable(&view.quota),
         or_dash(view.used.map(show)),
-        show(view.limit),
+        show(view.limit) + period,
         reached,
     ]
 }
@@ -87,7 +92,8 @@ pub(super) fn detail(detail: &ModderDetail) -> String {
             or_dash(detail.base.as_ref().map(|base| printable(&base.module))),
         ),
     ];
-    let mut parts = vec![list(&head), mods(std::slice::from_ref(view), detail.needs_approval)];
+    let mut parts = vec![list(&head)];
+    parts.extend((!view.mods.is_empty()).then(|| mods(std::slice::from_ref(view), detail.needs_approval)));
     let described = view.mods.iter().filter(|of| !of.description.is_empty());
     parts.extend(described.map(|of| printable(&format!("{}: {}", of.name, of.description))));
     if !detail.matches.is_empty() {
@@ -96,10 +102,14 @@ pub(super) fn detail(detail: &ModderDetail) -> String {
                 it.id.to_string(),
                 printable(&it.module),
                 printable(&it.version),
+                format!("{:.12}", printable(&it.digest)),
                 it.players.to_string(),
             ]
         });
-        parts.push(table(&["MATCH", "MOD", "VERSION", "PLAYERS"], &Vec::from_iter(rows)));
+        parts.push(table(
+            &["MATCH", "MOD", "VERSION", "DIGEST", "PLAYERS"],
+            &Vec::from_iter(rows),
+        ));
     }
     parts.push(table(
         &["QUOTA", "USED", "LIMIT", "REACHED"],
@@ -107,7 +117,7 @@ pub(super) fn detail(detail: &ModderDetail) -> String {
     ));
     parts.extend(detail.trouble.iter().map(|it| {
         indented(&format!(
-            "{}: {} × {}, last: {}",
+            "{}: {} × {} in all versions, last: {}",
             it.module, it.count, it.kind, it.example
         ))
     }));

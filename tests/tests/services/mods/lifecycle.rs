@@ -350,4 +350,6 @@ async fn a_new_mod_of_arena_fits_it() {
     said(&cluster, &["new", "ctf", "--mod", "--lang", "ts", "--token", &token]).await;
     let deployed = said(&cluster, &["deploy", "ctf", "--token", &token]).await;
     assert!(deployed.contains("ana.ctf"), "{deployed}");
+    let readme = std::fs::read_to_string(cluster.dir().join("ctf/README.md")).unwrap();
+    assert!(readme.contains("from 0 to 2604"), "{readme}");
 }

@@ -1,7 +1,7 @@
 // How ships move and beams hit. The match runs this to decide, and each client runs it to predict.
 
 import type { Infer } from "rookery";
-import { type SeenShip, type Ship, Shot, type State } from "./state.ts";
+import { FULL_HP, type SeenShip, type Ship, Shot, type State } from "./state.ts";
 import type { Controls } from "./types.ts";
 
 export const STEP_HZ = 30;
@@ -79,3 +79,12 @@ export function trace(from: Point & { angle: number }, targets: Iterable<[number
   }
   return first;
 }
+
+/** `rookery new --mod` puts this into a mod's README. */
+export const FOR_MODDERS = `\
+- x and y go from 0 to ${SIZE}, rightwards and downwards. A ship has a radius of ${RADIUS}.
+- A ship with \`hp\` 0 is a wreck, which does not move. A whole one has ${FULL_HP}.
+- The page sends \`fly\` ${STEP_HZ} times a second, and predicts each step. It adds the direction, with a length of ${THRUST}, to \`vx\` and \`vy\`,
+  multiplies them by ${GLIDE}, rounds them towards 0 to sixteenths, and adds them to \`x\` and \`y\`. \`angle\` becomes \`aim\`.
+- With \`fire\` and \`reload\` 0, a step raises \`fired\`, puts a shot under the key \`seat * 100 + fired % 100\`, and sets \`reload\` to ${RELOAD_STEPS}.
+  Other steps count \`reload\` down. A shot's \`hit\` is a seat, or 0.`;

@@ -8,14 +8,15 @@ use rookery_hosting::modules::unavailable;
 use rookery_mods::Modder;
 use rookery_protocol::Digest;
 use rookery_protocol::error::Refusal;
-use rookery_protocol::mods::{ModLine, ModMatch, ModTrouble};
+use rookery_protocol::mods::{ModLine, ModMatch, ModTrouble, NOTES_KEY};
 use rookery_rules::jobs::modder_lane;
 use rookery_state::{inputs, schema, steps};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What a modder may read of the base's `extra`: its schemas, and the pace of its inputs.
-const SHOWN_KEYS: [&str; 4] = [
+/// What a modder may read of the base's `extra`: its notes for them, its schemas, and the pace of its inputs.
+const SHOWN_KEYS: [&str; 5] = [
+    NOTES_KEY,
     schema::MANIFEST_KEY,
     inputs::MANIFEST_KEY,
     steps::HZ_KEY,
