@@ -71,9 +71,11 @@ pub(crate) fn fair_level(total: u64, mut demands: Vec<u64>) -> u64 {
     total
 }
 
-/// Whether a modder who holds so much of a pool gets `more`. Nobody grows beyond what is free, so however many are greedy, some is left.
-pub(crate) fn may_take(free: u64, held: u64, more: u64) -> bool {
-    held + more <= free
+/// Whether a modder who holds so much of a pool gets `more`. Nothing is taken back, so only half of the pool goes to whoever comes first. The
+/// other half is for those who hold little of what is free.
+pub(crate) fn may_take(all: u64, taken: u64, held: u64, more: u64) -> bool {
+    let free = all.saturating_sub(taken);
+    taken + more <= all / 2 || (more <= free && held <= free / 16)
 }
 
 #[cfg(test)]
@@ -110,15 +112,14 @@ mod tests {
         }
 
         #[test]
-        fn twenty_greedy_modders_leave_room_for_a_new_one(order in prop::collection::vec(0..20_usize, 0..2_000)) {
-            let (mut free, mut held) = (96, [1; 20]);
-            free -= 20;
-            for modder in order {
-                if may_take(free, held[modder], 1) {
-                    (free, held[modder]) = (free - 1, held[modder] + 1);
+        fn twenty_greedy_modders_leave_room_for_a_new_one(bursts in prop::collection::vec((0..20_usize, 1..30_usize), 0..200)) {
+            let (mut taken, mut held) = (0, [0; 20]);
+            for modder in bursts.into_iter().flat_map(|(modder, count)| std::iter::repeat_n(modder, count)) {
+                if may_take(64, taken, held[modder], 1) {
+                    (taken, held[modder]) = (taken + 1, held[modder] + 1);
                 }
             }
-            prop_assert!(may_take(free, 0, 1));
+            prop_assert!(may_take(64, taken, 0, 1));
         }
     }
 }

@@ -75,7 +75,7 @@ impl Mod {
         if state.matches >= self.modder.limit_in(state, Quota::Matches) {
             Some(Quota::Matches)
         } else {
-            let fits = may_take(all.saturating_sub(tenants.memory), state.memory, self.memory(state));
+            let fits = may_take(all, tenants.memory, state.memory, self.memory(state));
             (!fits).then_some(Quota::MatchMemory)
         }
     }
