@@ -219,3 +219,32 @@ fn a_doubted_job_fails_after_a_few_attempts_and_an_idle_node_polls_rarely() {
     assert_eq!((outcomes.len(), outcomes.last()), (4, Some(&JobOutcome::Failed)));
     assert_eq!(runner.next(now_ms, &queue.lanes(now_ms), 0), Next::Wait { ms: POLL_MS });
 }
+
+#[test]
+fn jobs_of_mods_take_few_places_and_are_not_given_up_for_a_quota() {
+    let (mut runner, mut queue) = (Runner::new(rules(1, 10)), Queue::default());
+    for number in 0..201 {
+        let mut job = job(number.to_string(), "studio", 0);
+        if number < 200 {
+            job.module = format!("modder{}.ctf", number / 10);
+        }
+        queue.0.insert(job.id.clone(), (job, None));
+    }
+    let mut running = Vec::new();
+    for now_ms in (0..10).map(|step| step * STEP_MS) {
+        if let Next::Turn(turn) = runner.next(now_ms, &queue.lanes(now_ms), now_ms) {
+            running.extend(runner.turned(now_ms, &turn, queue.turn(now_ms, &turn)));
+        }
+    }
+    let of = |module: &str| running.iter().filter(|job| job.module == module).count();
+    assert_eq!((running.len(), of("shop")), (OF_MODS_AT_ONCE as usize + 1, 1));
+    assert!(running.iter().all(|job| of(&job.module) <= OF_MODDER_AT_ONCE as usize));
+
+    let id = &running.iter().find(|job| job.module != "shop").unwrap().id;
+    runner.held.get_mut(id).unwrap().attempts = 1_000;
+    assert_eq!(
+        runner.ended(id, Outcome::Postponed("cpu".into()), 0.5),
+        JobOutcome::Retried
+    );
+    assert_eq!(runner.ended(id, Outcome::Again("503".into()), 0.5), JobOutcome::Failed);
+}
