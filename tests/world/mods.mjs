@@ -3,7 +3,7 @@
 //     scripts/bench mods [OPTION...]
 //
 //     --only hostile,thousand   the parts to run
-//     --rounds 3                turns with and without the hostile mods; the table has the medians
+//     --rounds 3                turns with and without the hostile mods; the table has the worst with, and the median without
 //     --seconds 20              seconds measured in a turn
 //     --mods 1000               published mods, of which 20 are played
 

@@ -9,11 +9,17 @@ function spin(steps) {
   return sum;
 }
 
+/** A match that rests for its CPU time sends little, so all mods turn to traffic at the same times. */
+const isFlooding = (ctx) => ctx.unixMs % 10_000 < 4000;
+
 export const functions = {
+  postpone(ctx) {
+    for (let count = 0; count < 110; count++) ctx.commit.job("again", null, { afterMs: 3_600_000 });
+  },
   async multiply(ctx) {
     await Promise.allSettled(Array.from({ length: 8 }, () => ctx.createMatch()));
   },
-  loop: () => spin(Infinity),
+  loop: (ctx) => isFlooding(ctx) || spin(Infinity),
   read: (ctx) => Promise.all(Array.from({ length: 100 }, () => ctx.storage("hoard").list())).then(ignore),
 };
 
@@ -31,7 +37,7 @@ export default class {
   hoard = [];
 
   tick(ctx) {
-    switch (this.ticks++ % 8) {
+    switch (this.ticks++ % (isFlooding(ctx) ? 3 : 8)) {
       case 0:
         for (let count = 0; count < 2; count++) ctx.send("everyone", LARGE);
         break;

@@ -34,6 +34,19 @@ async function hog(modder, mod, component, isOn) {
   game.close();
 }
 
+/** Takes a modder to the quotas that greed reaches only after many minutes. */
+async function fill({ modder, mod }, component) {
+  const { node } = modder;
+  const put = (key) => ({ op: "put", owner: null, collection: "full", key, value: "x".repeat(60_000) });
+  for (let count = 0; count < 1120; count++) await node.ask("POST", `commits/${mod}`, { ops: [put(`${count}`)] });
+  const game = await guest(node);
+  for (let count = 0; count < 2; count++) await game.request("function.call", { module: mod, function: "postpone" }).catch(() => {});
+  game.close();
+  for (let number = 0; !(await modder.ask("PUT", "/modules", renamed(component, number))).code; number++);
+  await modder.ask("PUT", "/modules", Buffer.alloc(9 << 20)).catch(() => {});
+  while ((await modder.ask("PUT", "/modules", "no module")).code !== "rate_limited");
+}
+
 async function feel(node, mod, seconds) {
   const script = fileURLToPath(new URL("players.mjs", import.meta.url));
   const child = adopt(spawn(process.execPath, [script, node.url, mod, seconds], { stdio: ["ignore", "pipe", "inherit"] }));
@@ -68,6 +81,7 @@ export async function beside({ binary, logs, rounds, seconds }, { project, arena
     say(`hostile: round ${round} of ${rounds}`);
     quiet.push(await feel(node, good, seconds));
     await suspend(false);
+    if (round === rounds) for (const it of hogs) await fill(it, greedy);
     let isOn = true;
     const hogging = hogs.map(({ modder, mod }) => hog(modder, mod, greedy, () => isOn));
     await sleep(SETTLE_MS);
@@ -86,8 +100,8 @@ export async function beside({ binary, logs, rounds, seconds }, { project, arena
     say(JSON.stringify([quiet.at(-1), loud.at(-1)].map(({ ids, ...figures }) => figures)));
   }
 
-  const both = (key) => [loud, quiet].map((turns) => median(turns.map((turn) => turn[key])));
-  const compare = (what, key, limit) => note(what, both(key)[0], { without: both(key)[1], limit });
+  const all = (turns, key) => turns.map((turn) => turn[key]);
+  const compare = (what, key, limit) => note(what, Math.max(...all(loud, key)), { without: median(all(quiet, key)), limit });
   compare("20 greedy modders: an input of `arena` is applied, p99 (ms)", "inputMs", 1.3);
   compare("a ping of its players, p99 (ms)", "pingMs");
   note(
