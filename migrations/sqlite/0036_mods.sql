@@ -50,6 +50,9 @@ create table mod_players (
 create index mod_players_player on mod_players (player, module);
 
 -- How many of an inbox's numbers mods have taken. They do not count against what is kept of the game's notifications.
-alter table inboxes add column of_mods integer not null default 0;
+create table mod_inboxes (
+    player text primary key,
+    sent   integer not null
+) strict;
 
 create index notifications_of_mods on notifications (module, player, number) where module like '%.%';

@@ -54,7 +54,7 @@ enum ModCommand {
     #[command(after_help = "Example:\n  rookery mod recording 01jqz3v5y8w2k7m4n6p9r0s1t2 --out match.rec")]
     Recording(Recording),
     /// For an operator: stop a mod, or a modder with all their mods. Matches end within seconds, and jobs are deleted.
-    #[command(after_help = "Example:\n  rookery mod suspend ana --reason 'offensive titles'")]
+    #[command(after_help = "Example:\n  rookery mod suspend ana --reason spam")]
     Suspend(Suspend),
     /// For an operator: let a suspended mod or modder run again.
     #[command(after_help = "Example:\n  rookery mod resume ana")]

@@ -6,7 +6,10 @@ mod reference;
 fn commands() -> Vec<(String, clap::Command)> {
     fn below(path: &str, command: &clap::Command, all: &mut Vec<(String, clap::Command)>) {
         all.push((path.into(), command.clone()));
-        for child in command.get_subcommands().filter(|child| child.get_name() != "help") {
+        for child in command
+            .get_subcommands()
+            .filter(|child| child.get_name() != "help" && !child.is_hide_set())
+        {
             below(&format!("{path} {}", child.get_name()), child, all);
         }
     }

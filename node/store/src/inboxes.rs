@@ -31,8 +31,6 @@ pub struct Inbox {
     pub changes: u64,
     /// Rises with each change of a block by or of the player, and when the player is out of a group.
     pub access: u64,
-    /// How many notifications mods have sent. So many more numbers are kept, so that none of them pushes out one of the game.
-    pub of_mods: u64,
 }
 
 /// The inboxes of some players. Those who never had anything are left out.
@@ -61,17 +59,14 @@ const LOCK: Sql = Sql {
                returning *, (extract(epoch from clock_timestamp()) * 1000)::bigint as now_ms",
 };
 
-/// Each row `[player, last, changes, access, of mods]`. The rows exist; an insert finds them by the index whatever the statistics say.
+/// Each row `[player, last, changes, access]`. The rows exist; an insert finds them by the index whatever the statistics say.
 const WRITE: Sql = Sql {
-    sqlite: "insert into inboxes (player, last, changes, access, of_mods)
-             select value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4 from json_each($1) where true
-             on conflict (player) do update
-             set last = excluded.last, changes = excluded.changes, access = excluded.access, of_mods = excluded.of_mods",
-    postgres: "insert into inboxes (player, last, changes, access, of_mods)
-               select v ->> 0, (v ->> 1)::bigint, (v ->> 2)::bigint, (v ->> 3)::bigint, (v ->> 4)::bigint
-               from jsonb_array_elements($1::jsonb) as r (v)
-               on conflict (player) do update
-               set last = excluded.last, changes = excluded.changes, access = excluded.access, of_mods = excluded.of_mods",
+    sqlite: "insert into inboxes (player, last, changes, access)
+             select value ->> 0, value ->> 1, value ->> 2, value ->> 3 from json_each($1) where true
+             on conflict (player) do update set last = excluded.last, changes = excluded.changes, access = excluded.access",
+    postgres: "insert into inboxes (player, last, changes, access)
+               select v ->> 0, (v ->> 1)::bigint, (v ->> 2)::bigint, (v ->> 3)::bigint from jsonb_array_elements($1::jsonb) as r (v)
+               on conflict (player) do update set last = excluded.last, changes = excluded.changes, access = excluded.access",
 };
 
 /// Each row `[player, number, kind, data, module, at, author]`, with `data` as a string.
@@ -83,15 +78,22 @@ const INSERT: Sql = Sql {
                from jsonb_array_elements($1::jsonb) as r (v)",
 };
 
-/// Each row `[player, through]`.
+/// Each row `[player, through]`. As many more numbers are kept as mods have taken, so that no mod pushes out a notification of the game.
 const TRIM: Sql = Sql {
     sqlite: "delete from notifications where rowid in (
                  select n.rowid from json_each($1) as p
-                 cross join notifications n on n.player = p.value ->> 0 and n.number <= p.value ->> 1)",
+                 cross join notifications n on n.player = p.value ->> 0
+                     and n.number <= (p.value ->> 1) - coalesce((select sent from mod_inboxes where player = p.value ->> 0), 0))",
     postgres: "delete from notifications where ctid = any (array(
                    select n.ctid from jsonb_array_elements($1::jsonb) as p (v), lateral (
-                       select ctid from notifications where player = p.v ->> 0 and number <= (p.v ->> 1)::bigint offset 0) as n))",
+                       select ctid from notifications where player = p.v ->> 0
+                           and number <= (p.v ->> 1)::bigint - coalesce((select sent from mod_inboxes where player = p.v ->> 0), 0)
+                       offset 0) as n))",
 };
+
+const COUNT_MOD: Sql = Sql::both(
+    "insert into mod_inboxes (player, sent) values ($1, $2) on conflict (player) do update set sent = mod_inboxes.sent + excluded.sent",
+);
 
 /// Keeps the newest 10 notifications of a mod in an inbox.
 const TRIM_MOD: Sql = Sql::both(
@@ -303,7 +305,7 @@ pub(crate) async fn append(
     notifications: &[NewNotification],
     now_ms: u64,
 ) -> Result<(), StoreError> {
-    let (mut rows, mut surplus, mut of_mods) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
+    let (mut rows, mut surplus, mut of_mods) = (Vec::new(), BTreeMap::new(), BTreeMap::<_, u64>::new());
     for NewNotification {
         notify,
         module,
@@ -324,20 +326,20 @@ pub(crate) async fn append(
             author,
         ));
         if let Some(module) = module.as_deref().filter(|module| is_mod(module)) {
-            inbox.of_mods += 1;
-            of_mods.insert((module, player));
-        } else if inbox.last > u64::from(*keep) + inbox.of_mods {
-            surplus.insert(player, inbox.last - u64::from(*keep) - inbox.of_mods);
+            *of_mods.entry((module, player)).or_default() += 1;
+        } else if inbox.last > u64::from(*keep) {
+            surplus.insert(player, inbox.last - u64::from(*keep));
         }
     }
     if !rows.is_empty() {
         transaction.change(&INSERT, vec![Arg::list(rows)]).await?;
     }
+    for ((module, player), count) in of_mods {
+        transaction.change(&COUNT_MOD, args![player.to_string(), count]).await?;
+        transaction.change(&TRIM_MOD, args![module, player.to_string()]).await?;
+    }
     if !surplus.is_empty() {
         transaction.change(&TRIM, vec![Arg::list(surplus)]).await?;
-    }
-    for (module, player) in of_mods {
-        transaction.change(&TRIM_MOD, args![module, player.to_string()]).await?;
     }
     Ok(())
 }
@@ -347,7 +349,7 @@ pub(crate) async fn write(transaction: &mut Transaction, locked: &BTreeMap<Playe
     if !locked.is_empty() {
         let rows = locked
             .iter()
-            .map(|(player, inbox)| (player, inbox.last, inbox.changes, inbox.access, inbox.of_mods));
+            .map(|(player, inbox)| (player, inbox.last, inbox.changes, inbox.access));
         transaction.change(&WRITE, vec![Arg::list(rows)]).await?;
     }
     Ok(())
@@ -361,7 +363,6 @@ fn inboxes(rows: &[Row]) -> Result<(BTreeMap<PlayerId, Inbox>, u64), StoreError>
             read: row.unsigned("read")?,
             changes: row.unsigned("changes")?,
             access: row.unsigned("access")?,
-            of_mods: row.unsigned("of_mods")?,
         };
         inboxes.insert(row.parse("player")?, inbox);
         now_ms = now_ms.max(row.unsigned("now_ms")?);

@@ -148,6 +148,7 @@ async fn queue(store: &Store, queue: &str, player: PlayerId) -> TicketId {
 
 /// Writes in every way in which a player's words reach the store. After an erasure some of them are refused.
 async fn write_everywhere(store: &Store, ana: PlayerId, ben: PlayerId, running: MatchId) {
+    store.join_mods(&[("kit.ctf".into(), ana)]).await.unwrap();
     say(store, ana, "room:lobby", MARK).await;
     say(store, ana, &format!("dm:{}:{}", ana.min(ben), ana.max(ben)), MARK).await;
     for effect in [

@@ -129,6 +129,7 @@ pub const TABLES: &[Table] = &[
         rows!(update "notifications" by "player, number" set "data = null, author = null" where "author = $1"),
     ]),
     table("inboxes", None, &[rows!(delete "inboxes" by "player" where "player = $1")]),
+    table("mod_inboxes", None, &[rows!(delete "mod_inboxes" by "player" where "player = $1")]),
 
     // The backend. The key of a `once` stays, or a receipt could be redeemed again.
     table("storage", Some(&STORAGE), &[rows!(delete "storage" by "module, owner, collection, key" where "owner = $1")]),
