@@ -29,7 +29,6 @@ use rookery_boxed::boxed;
 use rookery_cluster::retry;
 use rookery_hosting::commits::count;
 use rookery_protocol::SessionId;
-use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::mods::modder_of;
 use rookery_rules::read_only;
 use rookery_store::{Commit, CommitKey, Committed, Seen};
@@ -37,6 +36,7 @@ use tokio::sync::SemaphorePermit;
 use tokio::time::{Instant, timeout_at};
 
 use self::answer::{CallKey, Outcome};
+use self::call::busy;
 pub use self::call::{Call, CallError, Caller, Log, Player};
 use self::calls::{CALLS_MAX, GATE_CALLS_MAX};
 use self::locking::Conflicts;
@@ -102,6 +102,11 @@ impl Backend {
             this.note_end(&call, began, &log, answer.as_ref().err());
             (answer, log)
         }
+    }
+
+    /// The mod of this name, if it may run. A call of any other name is the game's: it fails, at the cost of its player.
+    pub(crate) fn running_mod(&self, module: &str) -> Option<rookery_mods::Mod> {
+        self.context.mods().of(module).filter(|of| of.check_runs().is_ok())
     }
 
     /// Gives a call one of the node's places. When few are left, those who have many calls waiting get none.
@@ -270,10 +275,6 @@ fn name_of(commit: &Commit, seen: &Seen) -> String {
         Seen::Counter(counter) => format!("counter/{}/{}/{}", commit.namespace, counter.owner, counter.name),
         Seen::Score(_) => format!("score/{}", commit.namespace),
     }
-}
-
-fn busy(message: &str) -> CallError {
-    CallError::Unavailable(Refusal::new(ErrorCode::Unavailable, message))
 }
 
 fn late() -> CallError {

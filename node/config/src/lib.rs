@@ -57,7 +57,7 @@ pub use providers::{Provider, ProviderKind, ProvidersSection, SteamRefusal};
 pub use reads::{PublicRead, ReadsSection};
 pub use record::RecordShare;
 pub use releases::{OpenModules, ReleasesSection};
-pub use rules::{CONTENT_BYTES_MAX, MODULE_BYTES_MAX, SECRET_BYTES_MIN};
+pub use rules::{CONTENT_BYTES_MAX, SECRET_BYTES_MIN};
 pub use sections::{
     AdvertiseSection, AuthSection, BackendSection, ClusterSection, Config, DrainSection, LimitsSection, ListenSection,
     MatchesSection, ModulesSection, NodeSection, OpsSection, Profile, QueuesSection, Registration, Service,
@@ -67,7 +67,7 @@ pub use setting::KeyDoc;
 pub use social::{GroupChanges, SocialSection};
 pub use tables::{Create, Module, Queue, Rtt, Skill, World, Zone};
 pub use timing::{LeaseTimes, Timing};
-pub use units::{Rate, Secret, Size, parse_duration, print_duration};
+pub use units::{MODULE_BYTES_MAX, Rate, Secret, Size, parse_duration, print_duration};
 pub use urls::{mask, parse_store_url};
 
 use raw::Raw;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::faults::Faults;
 use super::setting::section;
-use super::units::{Size, parse_duration, print_duration};
+use super::units::{MODULE_BYTES_MAX, Size, parse_duration, print_duration};
 
 section! {
     /// Game modes that strangers publish with a token of the class `mod`. Nothing of this applies before the first such token is made.
@@ -187,7 +187,7 @@ impl Quota {
         let (least, most) = match self {
             // The newest version stays until the next one is stored.
             Self::Versions => (2, 100),
-            Self::ModuleSize => (1, super::MODULE_BYTES_MAX),
+            Self::ModuleSize => (1, MODULE_BYTES_MAX),
             Self::MatchMemory => (1 << 20, 1 << 30),
             Self::CallCpu => (1_000, 1_000_000),
             Self::Mods => (0, 1_000),

@@ -17,15 +17,11 @@ use super::key_source::KeySource;
 use super::sections::{AuthSection, Config, Registration};
 use super::setting::list_items;
 use super::tables::{Queue, World};
-use super::units::{Secret, print_duration};
+use super::units::{MODULE_BYTES_MAX, Secret, print_duration};
 use super::{secrets, text, urls};
 
 /// The largest value of shared content that any configuration allows. `content.value` sets the actual limit.
 pub const CONTENT_BYTES_MAX: usize = 16 << 20;
-
-/// The largest component that any configuration allows. `limits.module` sets the actual limit. An upload is read
-/// completely before it is checked, so that the error can name both its size and the limit.
-pub const MODULE_BYTES_MAX: u64 = 256 << 20;
 
 /// The longest allowed duration for what somebody waits for. Longer ones are probably a mistaken unit.
 const WAIT_MAX: Duration = Duration::from_secs(30 * 86_400);

@@ -5,6 +5,10 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The largest component that any configuration allows. `limits.module` sets the actual limit. An upload is read
+/// completely before it is checked, so that the error can name both its size and the limit.
+pub const MODULE_BYTES_MAX: u64 = 256 << 20;
+
 /// A rate limit: a steady rate, and how many may come at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rate {

@@ -1,6 +1,7 @@
 //! The matches of mods: their limits, their end when a mod is stopped, and what modders and players see of them. `rookery_mods` has the rules.
 
 mod catalog;
+mod listed;
 mod publishing;
 
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 use rookery_runtime::matches::event::EndReason;
 use rookery_runtime::wasm::Limits;
 
-pub(crate) use self::catalog::Catalog;
+pub(crate) use self::listed::Catalog;
 pub use self::publishing::PublishedMod;
 use crate::matches::Matches;
 use crate::start_record;
@@ -56,19 +57,6 @@ pub fn limits(config: &Config, of: &Mod) -> Limits {
         outbox_bytes: 1 << 20,
         ..start_record::limits(config)
     }
-}
-
-/// Runs work of a mod on a thread with a low priority.
-///
-/// # Errors
-/// `unavailable` if no thread can be started.
-pub async fn behind_the_game<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {
-    crate::modules::beside_matches("mods-functions", move || {
-        // Together with the first step it is as low as the threads of mods' matches.
-        let _ = rookery_platform::process::lower_thread_priority(5);
-        work()
-    })
-    .await
 }
 
 #[boxed]

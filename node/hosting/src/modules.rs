@@ -648,6 +648,19 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) 
     done.map_err(|_| cut_short())
 }
 
+/// Runs work of a mod on a thread with a low priority.
+///
+/// # Errors
+/// `unavailable` if no thread can be started.
+pub async fn behind_the_game<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {
+    beside_matches("mods-functions", move || {
+        // Together with the first step it is as low as the threads of mods' matches.
+        let _ = rookery_platform::process::lower_thread_priority(5);
+        work()
+    })
+    .await
+}
+
 /// Runs work at a low priority. It needs a thread of its own, since a priority cannot be raised again.
 pub(crate) async fn beside_matches<T: Send + 'static>(
     name: &str,

@@ -26,7 +26,7 @@ use rookery_runtime::wasm::thread_cpu_time;
 use rookery_store::{Cas, MatchRow, MatchStatus, Pin};
 
 use crate::matches::Matches;
-use crate::modules::{Purpose, unavailable};
+use crate::modules::{Purpose, behind_the_game, unavailable};
 use crate::moving::prepare_on;
 
 /// How long a node that asks for an upgrade waits for the owner, which may have to fetch and compile the component.
@@ -105,7 +105,7 @@ impl Matches {
             if let Some((_, reached)) = of.modder().rest(&[Quota::CompileTime]) {
                 return Err(reached.message);
             }
-            let played = crate::mods::behind_the_game(move || {
+            let played = behind_the_game(move || {
                 let (_turn, played) = (turn, play());
                 of.modder()
                     .charge(Quota::CompileTime, thread_cpu_time().as_micros() as u64);

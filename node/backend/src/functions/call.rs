@@ -316,3 +316,7 @@ impl From<Failure> for CallError {
         }
     }
 }
+
+pub(super) fn busy(message: &str) -> CallError {
+    CallError::Unavailable(Refusal::new(ErrorCode::Unavailable, message))
+}

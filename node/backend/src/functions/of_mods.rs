@@ -9,8 +9,7 @@ use rookery_runtime::matches::machine::LogLevel;
 use rookery_store::Commit;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::{Call, CallError, Log, busy};
-use crate::Backend;
+use super::call::{Call, CallError, Log, busy};
 
 /// The runs of all mods on a node that hold an instance.
 const INSTANCES_MAX: usize = 32;
@@ -51,7 +50,7 @@ impl ModShare {
     ) -> Result<T, CallError> {
         pace(of, &[Quota::Cpu]).await?;
         let (_thread, modder) = (self.threads.acquire().await, std::sync::Arc::clone(of.modder()));
-        let done = rookery_hosting::mods::behind_the_game(move || {
+        let done = rookery_hosting::modules::behind_the_game(move || {
             let result = work();
             // The thread is new, so all its time is this work's.
             modder.charge(Quota::Cpu, rookery_runtime::wasm::thread_cpu_time().as_micros() as u64);
@@ -92,12 +91,5 @@ pub(super) fn write_log(of: &Mod, call: &Call, log: &Log, error: Option<&CallErr
     }
     if let Some(error @ CallError::Failed(_)) = error {
         of.trouble(&call.function, "function_failed", 1, &error.to_string());
-    }
-}
-
-impl Backend {
-    /// The mod of this name, if it may run. A call of any other name is the game's: it fails, at the cost of its player.
-    pub(crate) fn running_mod(&self, module: &str) -> Option<Mod> {
-        self.context.mods().of(module).filter(|of| of.check_runs().is_ok())
     }
 }

@@ -9,6 +9,7 @@ mod away;
 mod commands;
 mod giving_way;
 mod groups;
+mod meter;
 mod metering;
 pub(super) mod owned;
 mod parking;
@@ -37,7 +38,7 @@ use rookery_runtime::wasm::give_way::GIVE_WAY_AFTER;
 
 use self::away::{AWAY_FOR, Away};
 use self::groups::Groups;
-use self::metering::Meter;
+use self::meter::Meter;
 use self::owned::Owned;
 use self::station::Station;
 use self::tallies::Tallies;

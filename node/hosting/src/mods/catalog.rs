@@ -11,6 +11,7 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 
 use super::ASK_WITHIN;
+use super::listed::Listed;
 use crate::matches::Matches;
 
 const FRESH_FOR: Duration = Duration::from_secs(2);
@@ -21,16 +22,6 @@ const PAGE_LEN_MAX: u32 = 200;
 
 /// A page ends early beyond this, so that it fits a session's outbox.
 const PAGE_BYTES_MAX: usize = 128 << 10;
-
-/// The last list, with the most players first.
-#[derive(Default)]
-pub(crate) struct Catalog(tokio::sync::Mutex<Option<Listed>>);
-
-struct Listed {
-    at: Instant,
-    changes: tokio::sync::watch::Receiver<()>,
-    modules: Arc<[ListedModule]>,
-}
 
 #[boxed]
 impl Matches {

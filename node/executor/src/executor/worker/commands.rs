@@ -15,7 +15,7 @@ use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::HostPart;
 
 use super::Worker;
-use super::metering::Meter;
+use super::meter::Meter;
 use super::owned::Owned;
 use super::versions::cannot_upgrade;
 use crate::executor::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, Seats, busy};

@@ -6,30 +6,13 @@
 use std::time::Duration;
 
 use rookery_config::Quota;
-use rookery_mods::Tenancy;
-use rookery_runtime::wasm::cpu_time::thread_cpu_time;
 
 use super::away::AWAY_FOR;
+use super::meter::Meter;
 use super::{Place, Worker};
 
 /// The longest rest before the debt is looked at again: the modder's share may have grown.
 const REST_MAX: Duration = Duration::from_secs(1);
-
-/// The thread's CPU time when work for a mod began.
-#[derive(Clone, Copy)]
-pub(super) struct Meter(Duration);
-
-impl Meter {
-    /// None for a match of the game.
-    pub(super) fn of(tenancy: Option<&Tenancy>) -> Option<Self> {
-        tenancy.map(|_| Self(thread_cpu_time()))
-    }
-
-    pub(super) fn charge(self, tenancy: Option<&Tenancy>) {
-        let used = thread_cpu_time().saturating_sub(self.0);
-        tenancy.inspect(|tenancy| tenancy.of().modder().charge(Quota::Cpu, used.as_micros() as u64));
-    }
-}
 
 impl Worker {
     /// Charges a mod's match for work that has just ended.
