@@ -19,7 +19,7 @@ use rookery_executor::executor::{NewMatch, Origin, Restored};
 use rookery_executor::room::{BackupRule, Kin, Resumption, RoomConfig};
 use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
-use rookery_protocol::mods::is_mod;
+use rookery_protocol::mods::{is_marked, is_mod};
 use rookery_runtime::matches::part::HostPart;
 use rookery_runtime::wasm::Module;
 use rookery_store::{Cas, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus, Saved, Sign};
@@ -338,6 +338,11 @@ impl Matches {
     pub async fn put_on_thread(&self, row: &MatchRow, module: Module, origin: Origin) -> Result<(), Refusal> {
         let config = self.room_config(row, &module);
         let metrics = self.context.metrics().module(&row.module);
+        // A node of the release before has written this row, with the limits of the game.
+        if is_mod(&row.module) && !is_marked(row.id) {
+            let reason = "a mod cannot be started through a node that is not upgraded";
+            return Err(Refusal::new(ErrorCode::ModuleInvalid, reason).with("reason", reason));
+        }
         let tenancy = match self.context.mods().of(&row.module) {
             Some(of) => Some(
                 self.lodge(&of, row.id, row.incarnation == 0 && matches!(origin, Origin::Start(_)))
