@@ -49,5 +49,7 @@ async fn mods_wait_beside_the_released_version_and_it_never_runs_one() {
     }
     let (_, listed) = cluster.ops(1).get("/v1/matches").await;
     assert_eq!(listed["matches"].as_array().unwrap().len(), 1, "{listed}");
-    assert_eq!(cluster.ops(0).metric("rookery_matches").await, Some(0.0));
+    let metrics = cluster.ops(0).metrics().await;
+    let mut counts = metrics.lines().filter(|line| line.starts_with("rookery_matches{"));
+    assert!(counts.all(|line| line.ends_with(" 0")), "{metrics}");
 }
