@@ -107,7 +107,7 @@ struct Recording {
 struct Suspend {
     #[command(flatten)]
     named: Named,
-    /// What the modder is told.
+    /// The reason, which the modder is shown.
     #[arg(long)]
     reason: Option<String>,
 }

@@ -29,7 +29,7 @@ const REOPENED_MAX: usize = 3;
 /// A player at the default limit of receipts gets room for another one in about three seconds.
 const RECEIPT_RETRY_MS: u64 = 4_000;
 
-/// What a receipt takes in the database beside its answer.
+/// The bytes that a receipt takes in the database beside its answer.
 const RECEIPT_BYTES: u64 = 256;
 
 /// The answer of a function.

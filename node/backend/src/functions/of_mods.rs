@@ -17,7 +17,7 @@ const INSTANCES_MAX: usize = 32;
 /// How long a call waits for its modder's quota.
 const PACED_WITHIN: Duration = Duration::from_secs(5);
 
-/// What the functions of all mods share on a node.
+/// The instances and threads that the functions of all mods share on a node.
 pub(crate) struct ModShare {
     instances: Semaphore,
     threads: Semaphore,

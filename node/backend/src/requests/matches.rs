@@ -13,7 +13,7 @@ use serde_json::json;
 
 use crate::Backend;
 
-/// What the row of a match costs a mod, from its creation to its deletion.
+/// The operations that a modder is charged for the row of a match, from its creation to its deletion.
 const CREATING_OPERATIONS: u64 = 10;
 
 #[derive(Deserialize)]

@@ -14,7 +14,7 @@ use rookery_state::{inputs, schema, steps};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What a modder may read of the base's `extra`: its notes for them, its schemas, and the pace of its inputs.
+/// The keys of the base's `extra` that a modder may read: its notes for them, its schemas, and the pace of its inputs.
 const SHOWN_KEYS: [&str; 5] = [
     NOTES_KEY,
     schema::MANIFEST_KEY,
@@ -124,7 +124,7 @@ pub struct ApprovalRequest {
     pub approved: bool,
 }
 
-/// What is not named stays as it is.
+/// A change of a modder's grants and quotas. Those that it does not name stay as they are.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct TermsRequest {
