@@ -471,6 +471,8 @@ pub enum PeerRequest {
     SignedOut { families: Vec<String> },
     /// These passwords were changed. A node that misses this reads it from the store within seconds.
     PasswordsChanged { changes: Vec<players::PasswordChange> },
+    /// These players are out of their groups. Answered when their sessions on the receiver have left the groups' channels.
+    OutOfGroups { removed: Vec<(PlayerId, GroupId)> },
     /// Drain: move everything away and leave the cluster within this time.
     Drain { deadline_ms: u64 },
     /// Lines of a `dm:` channel whose players may be connected to the receiver. Answered when the lines are queued for them. May be repeated.

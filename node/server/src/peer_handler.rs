@@ -382,6 +382,10 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
             node.services.chat.lines(&channel, lines);
             PeerAnswer::Done
         }
+        PeerRequest::OutOfGroups { removed } => {
+            node.services.chat.remove_from_groups(&removed);
+            PeerAnswer::Done
+        }
         PeerRequest::WhereIs { target: match_id } => whereabouts(node.directory.whereis_here(match_id)),
         PeerRequest::WhoIs { name } => whereabouts(node.directory.whois_here(&name)),
         PeerRequest::Kick {

@@ -111,9 +111,7 @@ impl Social {
 
     /// Blocks and removals take effect before anything is read: the player who made one may write the next line at once.
     fn take(&self, news: &SocialNews) {
-        for (player, group) in &news.removed {
-            self.parts.chat.remove_from_group(*player, *group);
-        }
+        self.parts.chat.remove_from_groups(&news.removed);
         let mut deliveries = self.deliveries.lock();
         for &(one, other) in &news.blocked {
             for (player, other) in [(one, other), (other, one)] {

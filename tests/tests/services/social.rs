@@ -1,7 +1,7 @@
 //! Friends, blocks, groups and notifications between players on different nodes: the pushes, what a block and a removal prevent, what
 //! modules and operators do, and what heals when an announcement is lost or the database is away.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rookery_protocol::PlayerId;
 use rookery_tests::harness::{Account, Client, Encoding, TestCluster, Tokens, eventually, publish_script};
@@ -169,6 +169,31 @@ async fn a_block_ends_a_friendship_a_watch_a_conversation_and_a_party_on_another
             metric("rookery_relation_refusals_total").await
         ],
         [4.0, 1.0]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removal_is_answered_when_the_node_of_the_removed_player_knows_it() {
+    let mut cluster = TestCluster::start(2).await;
+    let ana = cluster.node(0).guest(Encoding::Json).await;
+    let ben = cluster.node(1).guest(Encoding::Json).await;
+    let created = ask(&ana, "group.create", json!({"name": "Rooks", "open": true})).await;
+    let id = created["group"]["group"].as_str().unwrap();
+    let channel = format!("group:{id}");
+    ask(&ben, "group.join", json!({"group": id})).await;
+    ask(&ben, "channel.join", line(&channel)).await;
+
+    cluster.node_mut(1).stop();
+    let mut removal = std::pin::pin!(ask(&ana, "group.remove", json!({"group": id, "player": ben.player()})));
+    let early = tokio::time::timeout(Duration::from_millis(300), &mut removal).await;
+    cluster.node_mut(1).cont();
+    assert!(early.is_err(), "the answer has come while Ben's node stood still");
+    removal.await;
+    ask(&ana, "channel.send", line(&channel)).await;
+    let pushes = pushes_until(&ben, "channel.left").await;
+    assert!(
+        pushes.iter().all(|push| push["type"] != "channel.message"),
+        "{pushes:?}"
     );
 }
 

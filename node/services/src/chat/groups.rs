@@ -4,21 +4,49 @@
 //! the store, so that neither can slip past the other.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use rookery_cluster::facts::Release;
 use rookery_cluster::retry;
+use rookery_gossip::Member;
+use rookery_protocol::peer::PeerRequest;
 use rookery_protocol::{GroupId, PlayerId, SessionId};
 
 use super::Chat;
+use super::name::ChannelName;
 
 /// Players in one check.
 const PLAYERS_MAX: usize = 500;
 
+/// How long the answer to a removal waits for a node.
+const REMOVED_WITHIN: Duration = Duration::from_secs(1);
+
 impl Chat {
-    /// A player is out of a group: their sessions here leave its channel.
-    pub(crate) fn remove_from_group(&self, player: PlayerId, group: GroupId) {
-        for session in self.channels.sessions().of_player(player) {
-            self.expel(session.id(), group);
+    /// These players are out of their groups: their sessions here leave the groups' channels.
+    pub fn remove_from_groups(&self, removed: &[(PlayerId, GroupId)]) {
+        for (player, group) in removed {
+            for session in self.channels.sessions().of_player(*player) {
+                self.expel(session.id(), *group);
+            }
         }
+    }
+
+    /// Waits until the other nodes that have these groups' channels have taken the players out. The announcement alone is not enough,
+    /// because the next line travels on another stream, or from another node, and can overtake it.
+    pub(crate) async fn until_removed_everywhere(&self, removed: &[(PlayerId, GroupId)]) {
+        let mut nodes = Vec::new();
+        for (_, group) in removed {
+            let name = ChannelName::Group(*group);
+            nodes.extend(self.channels.step(|channels, _, _| channels.subscribers(&name)));
+        }
+        let is_asked = |member: &Member| {
+            Release::of(member) >= Release::CURRENT
+                && nodes.iter().any(|node| node.as_str() == member.peer.node.as_str())
+        };
+        let request = PeerRequest::OutOfGroups {
+            removed: removed.to_vec(),
+        };
+        self.peers.ask_those(&is_asked, &request, REMOVED_WITHIN).await;
     }
 
     /// Has it checked whether these players are still members of the groups in whose channels they are.

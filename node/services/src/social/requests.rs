@@ -206,6 +206,9 @@ impl Social {
             worded(refusal)
         })?;
         self.announce(&related.news);
+        if matches!(change, Relate::Remove { by, player, .. } if *by != Some(*player)) {
+            self.parts.chat.until_removed_everywhere(&related.news.removed).await;
+        }
         Ok(related.relation)
     }
 }

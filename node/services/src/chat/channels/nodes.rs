@@ -32,7 +32,7 @@ pub(super) struct Node {
 
 impl Channels {
     /// The nodes that subscribe to a channel.
-    pub(super) fn subscribers(&self, name: &ChannelName) -> Vec<NodeName> {
+    pub(in crate::chat) fn subscribers(&self, name: &ChannelName) -> Vec<NodeName> {
         let subscribed = self.nodes.iter().filter(|(_, node)| node.subscriptions.contains(name));
         subscribed.map(|(node, _)| node.clone()).collect()
     }
