@@ -417,6 +417,21 @@ async fn a_search_leads_back_at_the_bound_wakes_no_other_sleeper_and_passes_over
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_search_that_cannot_read_the_sleepers_fails_and_gives_no_second_game() {
+    let cluster = TestCluster::builder(1).start().await;
+    publish(&cluster, &SLEEPER.replace("maxSpectators: 1", "comeBack: true")).await;
+    let (_, ana) = player(&cluster).await;
+    let id = sleeper(&cluster, &ana, &[]).await;
+    let search = json!({"module": "sleeper", "resume": true});
+    let mut sql = SqlConnection::open(cluster.store_url()).await;
+    sql.run("alter table sleepers rename column awaited to hidden").await;
+    let answer = ana.ask("match.quick", search.clone()).await;
+    assert!(answer.is_err(), "{answer:?}");
+    sql.run("alter table sleepers rename column hidden to awaited").await;
+    assert_eq!(ana.ask("match.quick", search).await.unwrap()["match"], id);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_transfer_into_a_sleeper_says_that_the_seat_lasts() {
     let cluster = started(1).await;
     let ((_, ana), (_, ben)) = (player(&cluster).await, player(&cluster).await);

@@ -25,7 +25,7 @@ impl Matchmaker {
                 .map_err(|error| unavailable(&error))?,
         };
         let (mut seats, mut lapsed, mut reserved, mut tickets) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-        for found in session.hub().seats_of(player, None).await {
+        for found in session.hub().seats_of(player, None).await? {
             let list = if found.hold.is_lapsed { &mut lapsed } else { &mut seats };
             list.push(CurrentSeat {
                 target: found.target,
@@ -96,7 +96,7 @@ impl Matchmaker {
         };
         // The second search is for a ticket that went during the first.
         for _ in 0..2 {
-            let seats = session.hub().seats_of(player, module).await;
+            let seats = session.hub().seats_of(player, module).await?;
             if let Some(back) = session.hub().way_back(&seats, held, &fits).await {
                 self.context.metrics().seats_found_again.inc();
                 let refusal = Refusal::new(ErrorCode::QueueAlreadyWaiting, "the player has a match from this queue");

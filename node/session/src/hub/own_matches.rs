@@ -71,7 +71,7 @@ impl Hub {
                     rows.push(row);
                 }
             }
-            let seats = self.seats_in(rows, player, SETTLED_WITHIN).await;
+            let seats = self.seats_in(rows, player, SETTLED_WITHIN).await?;
             found.extend(seats.into_iter().filter_map(held));
         }
         let (mut page, mut bytes) = (Vec::<OwnMatch>::new(), 0);

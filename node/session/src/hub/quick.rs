@@ -197,7 +197,7 @@ impl Hub {
             let (to, is_new, guard) = match answer {
                 Assignment::Join { to, is_new, guard } => (to, is_new, guard),
                 Assignment::LookBack(survey) => {
-                    let seats = self.complete(&survey, session.player(), Some(&criteria.name)).await;
+                    let seats = self.complete(&survey, session.player(), Some(&criteria.name)).await?;
                     let fits = |seat: &FoundSeat| {
                         seat.hold.via == options.via
                             || seat

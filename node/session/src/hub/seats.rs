@@ -35,7 +35,10 @@ const MATCHES_AT_ONCE: usize = 8;
 #[boxed]
 impl Hub {
     /// A player's seats, the newest first. With a `module`, only those in its matches.
-    pub async fn seats_of(&self, player: PlayerId, module: Option<&str>) -> Vec<FoundSeat> {
+    ///
+    /// # Errors
+    /// The database has failed to say whether there are more.
+    pub async fn seats_of(&self, player: PlayerId, module: Option<&str>) -> Result<Vec<FoundSeat>, Refusal> {
         self.complete(&self.survey_seats(&|_| true, &[player]).await, player, module)
             .await
     }
@@ -99,8 +102,14 @@ impl Hub {
         survey
     }
 
-    /// A player's part of a survey, with what the survey may have missed.
-    pub(super) async fn complete(&self, survey: &SeatSurvey, player: PlayerId, module: Option<&str>) -> Vec<FoundSeat> {
+    /// A player's part of a survey, with what the survey may have missed. A read that fails is an error, because a search that took it
+    /// for "no seat" would lead the player away from their match.
+    pub(super) async fn complete(
+        &self,
+        survey: &SeatSurvey,
+        player: PlayerId,
+        module: Option<&str>,
+    ) -> Result<Vec<FoundSeat>, Refusal> {
         let is_wanted = |of: &str| module.is_none_or(|module| module == of);
         let own = survey
             .seats
@@ -109,32 +118,37 @@ impl Hub {
         let mut seats: Vec<FoundSeat> = own.cloned().collect();
         // Without the store no match gets another owner, or wakes.
         if *self.context().store().up().borrow() {
-            let mut rows = self.rows_awaiting(player, module).await;
+            let mut rows = self.rows_awaiting(player, module).await?;
             if survey.is_partial {
-                rows.extend(self.rows_with(survey, player).await.unwrap_or_default());
+                rows.extend(
+                    self.rows_with(survey, player)
+                        .await
+                        .map_err(|error| unavailable(&error))?,
+                );
             }
             let mut known = BTreeSet::from_iter(seats.iter().map(|seat| seat.target));
             rows.retain(|row| is_wanted(&row.module) && known.insert(row.id));
-            seats.extend(self.seats_in(rows, player, OWNED_WITHIN).await);
+            seats.extend(self.seats_in(rows, player, OWNED_WITHIN).await?);
         }
         seats.sort_by_key(|seat| Reverse(seat.target));
         seats.dedup_by_key(|seat| seat.target);
-        seats
+        Ok(seats)
     }
 
     /// The sleeping matches of a module that wait for a player to come back, and those that may have woken since the survey.
-    async fn rows_awaiting(&self, player: PlayerId, module: Option<&str>) -> Vec<MatchRow> {
-        let Some(module) = module else { return Vec::new() };
+    async fn rows_awaiting(&self, player: PlayerId, module: Option<&str>) -> Result<Vec<MatchRow>, Refusal> {
+        let Some(module) = module else { return Ok(Vec::new()) };
         let manifest = match self.matches().modules().resolve(module).await {
             Ok(published) if published.manifest.may_await_asleep() => published.manifest,
-            Ok(_) | Err(_) => return Vec::new(),
+            Err(refusal) if refusal.code == ErrorCode::Unavailable => return Err(refusal),
+            Ok(_) | Err(_) => return Ok(Vec::new()),
         };
         let rows = self
             .context()
             .store()
             .matches_awaiting(player, manifest.name, MATCHES_AT_ONCE as u32)
             .await;
-        rows.unwrap_or_default()
+        rows.map_err(|error| unavailable(&error))
     }
 
     /// The matches in which a player has been, and may still be.
@@ -153,12 +167,21 @@ impl Hub {
         Ok(rows)
     }
 
-    /// The player's seats in those of these matches that answer in time.
-    pub(super) async fn seats_in(&self, rows: Vec<MatchRow>, player: PlayerId, within: Duration) -> Vec<FoundSeat> {
+    /// The player's seats in those of these matches that answer in time. A damaged sleeper is passed over.
+    pub(super) async fn seats_in(
+        &self,
+        rows: Vec<MatchRow>,
+        player: PlayerId,
+        within: Duration,
+    ) -> Result<Vec<FoundSeat>, Refusal> {
         let asking: Vec<_> = rows.into_iter().map(|row| self.seat_in(row, player)).collect();
         let found = futures_util::stream::iter(asking).buffer_unordered(MATCHES_AT_ONCE);
         let found: Vec<_> = found.take_until(tokio::time::sleep(within)).collect().await;
-        found.into_iter().flatten().flatten().collect()
+        let known = found.into_iter().filter_map(|seat| match seat {
+            Err(refusal) if refusal.code != ErrorCode::Unavailable => None,
+            seat => seat.transpose(),
+        });
+        known.collect()
     }
 
     /// Asks the owner of a match, or the next one if there will be one, or reads the seat of a sleeper. The caller limits the time.
