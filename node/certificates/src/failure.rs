@@ -7,8 +7,9 @@ use rookery_store::StoreError;
 
 use crate::state::Method;
 
-/// The most characters of an authority's text that are kept.
-const QUOTE_LEN_MAX: usize = 600;
+/// The most characters of an authority's text that are kept. Let's Encrypt's link that ends a pause holds up to 15 names, and follows
+/// them in the text.
+const QUOTE_LEN_MAX: usize = 2_000;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Failure {
@@ -17,7 +18,7 @@ pub(crate) struct Failure {
     pub refused: Option<Method>,
     /// For how long no request may follow.
     pub wait_ms: u64,
-    /// Whether the authority no longer accepts the account.
+    /// Whether the account no longer exists, so that another may be registered.
     pub is_account_gone: bool,
 }
 
@@ -50,13 +51,29 @@ impl Failure {
             ))
         }
     }
+
+    /// Explains why the account with this URL has got no new order.
+    pub(crate) fn of_order(account: &str, error: Error) -> Self {
+        let is_barred = matches!(&error, Error::Api(problem) if kind(problem) == "unauthorized");
+        let mut failure = Self::from(error);
+        if is_barred && !failure.is_account_gone {
+            failure.reason += &format!(
+                "; it may have blocked the account {}, so no other is registered: ask the authority, or use another \
+                 tls.acme.directory, or tls.cert",
+                quote(account)
+            );
+        }
+        failure
+    }
 }
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         match error {
             Error::Api(problem) => {
+                let is_account_gone = is_account_gone(&problem);
                 let cure = match kind(&problem) {
+                    _ if is_account_gone => "; a new account will be registered",
                     "rejectedIdentifier" | "unsupportedIdentifier" => {
                         "; check that tls.acme.domains has only public names and addresses"
                     }
@@ -64,11 +81,10 @@ impl From<Error> for Failure {
                     "externalAccountRequired" => {
                         "; external accounts are not supported: use another tls.acme.directory, or tls.cert"
                     }
-                    "accountDoesNotExist" => "; a new account will be registered",
                     _ => "",
                 };
                 Self {
-                    is_account_gone: kind(&problem) == "accountDoesNotExist",
+                    is_account_gone,
                     ..Self::new(format!("the authority refuses: {}{cure}", words(&problem)))
                 }
             }
@@ -104,6 +120,19 @@ pub(crate) fn kind(problem: &Problem) -> &str {
     (problem.r#type.as_deref())
         .and_then(|urn| urn.rsplit(':').next())
         .unwrap_or("unknown")
+}
+
+/// Whether an account is unknown, or was deactivated with its own key (RFC 8555, 7.3.6). The second is told from a block only by its
+/// wording: Boulder also says `unauthorized` of an account that it has revoked or blocked, or that may not use a profile.
+fn is_account_gone(problem: &Problem) -> bool {
+    const BOULDER: &str = "Account is not valid, has status \"deactivated\"";
+    const PEBBLE: &str = "Account has been deactivated";
+    let detail = problem.detail.as_deref().unwrap_or_default();
+    match kind(problem) {
+        "accountDoesNotExist" => true,
+        "unauthorized" => detail.ends_with(BOULDER) || detail == PEBBLE,
+        _ => false,
+    }
 }
 
 fn words(problem: &Problem) -> String {

@@ -157,6 +157,13 @@ impl Attempt<'_> {
             Ok((info, again_in)) => {
                 let window = [info.suggested_window.start, info.suggested_window.end];
                 let [start, end] = window.map(|time| time.unix_timestamp().max(0) as u64 * 1_000);
+                if let Some(url) = &info.explanation_url {
+                    let explanation = quote(url);
+                    info!(
+                        explanation,
+                        "the authority explains the time of renewal that it suggests"
+                    );
+                }
                 Ok(Outcome::Advised {
                     window_ms: (start <= end).then_some(start..end),
                     again_in_ms: again_in.as_millis() as u64,
@@ -236,14 +243,7 @@ impl Attempt<'_> {
                 answer => return Ok(answer?),
             }
         }
-        account.new_order(&new()).await.map_err(|error| match &error {
-            // A deactivated account gets this answer (RFC 8555, 7.3.6).
-            Error::Api(problem) if kind(problem) == "unauthorized" => Failure {
-                is_account_gone: true,
-                ..error.into()
-            },
-            _ => error.into(),
-        })
+        (account.new_order(&new()).await).map_err(|error| Failure::of_order(account.id(), error))
     }
 
     /// Has the authority validate the names that it does not trust us with yet.

@@ -19,6 +19,8 @@ const LETS_ENCRYPT_STAGING: &str = "https://acme-staging-v02.api.letsencrypt.org
 
 /// The most names that Let's Encrypt puts into one certificate.
 const DOMAINS_MAX: usize = 100;
+/// The most names in its profile `shortlived`, which an order with an IP address needs.
+const DOMAINS_WITH_ADDRESS_MAX: usize = 25;
 
 section! {
     /// Certificates that the node gets and renews by itself.
@@ -84,6 +86,15 @@ impl AcmeSection {
             faults.rule(
                 "tls.acme.domains",
                 format!("a certificate has at most {DOMAINS_MAX} names"),
+            );
+        }
+        let has_address = self.domains.iter().any(|domain| matches!(domain, Domain::Address(_)));
+        let is_lets_encrypt = [LETS_ENCRYPT, LETS_ENCRYPT_STAGING].contains(&self.directory.as_str());
+        if is_lets_encrypt && has_address && self.domains.len() > DOMAINS_WITH_ADDRESS_MAX {
+            let limit = format!("Let's Encrypt puts at most {DOMAINS_WITH_ADDRESS_MAX} names and addresses");
+            faults.rule(
+                "tls.acme.domains",
+                format!("{limit} into a certificate with an IP address; remove the addresses, or some names"),
             );
         }
         for contact in &self.contact {

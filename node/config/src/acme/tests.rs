@@ -62,6 +62,24 @@ fn what_no_authority_would_take_is_refused_with_the_cause() {
 }
 
 #[test]
+fn an_address_lowers_the_number_of_names_at_lets_encrypt_only() {
+    let (public, staging) = (super::LETS_ENCRYPT, super::LETS_ENCRYPT_STAGING);
+    for (directory, names, address, refusal) in [
+        (public, 100, "", None),
+        (public, 101, "", Some("at most 100")),
+        (public, 24, "192.0.2.7", None),
+        (public, 25, "192.0.2.7", Some("at most 25")),
+        (staging, 25, "2001:db8::7", Some("at most 25")),
+        ("https://ca.example/", 99, "192.0.2.7", None),
+    ] {
+        let names: String = (0..names).map(|no| format!("n{no}.example ")).collect();
+        let said = load(&[(DOMAIN.0, &(names + address)), ("tls.acme.directory", directory)]).err();
+        assert_eq!(said.is_some(), refusal.is_some(), "{said:?}");
+        assert!(said.unwrap_or_default().contains(refusal.unwrap_or_default()));
+    }
+}
+
+#[test]
 fn domains_bring_the_defaults_of_a_public_server_and_settings_win() {
     let check = |flags: &[(&'static str, &str)], expected: &str| {
         let config = load(flags).unwrap();

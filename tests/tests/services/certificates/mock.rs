@@ -28,6 +28,8 @@ pub(super) struct Books {
     pub(super) wants_issued: usize,
     /// The accounts below this number are unknown.
     pub(super) forgotten: usize,
+    /// The text with which it answers `unauthorized` to the first account's orders.
+    pub(super) barred: Option<String>,
     pub(super) is_replaced: bool,
     pub(super) lacks_dns: bool,
     /// Whether finalized orders stay `processing`.
@@ -98,6 +100,13 @@ impl Books {
         }
         let (kind, at) = path[1..].split_once('/').unwrap();
         let at: usize = at.parse().unwrap_or(0);
+        if let Some(detail) = &self.barred
+            && kind == "new"
+            && header["kid"] == self.url("account", 0)
+        {
+            let problem = json!({"type": "urn:ietf:params:acme:error:unauthorized", "detail": detail});
+            return (StatusCode::FORBIDDEN, Json(problem)).into_response();
+        }
         let answer = match kind {
             "directory" => json!({
                 "newNonce": self.url("nonce", 0), "newAccount": self.url("register", 0), "newOrder": self.url("new", 0),
@@ -130,7 +139,7 @@ impl Books {
                 let year = if self.issued < self.wants_issued { 2000 } else { 2200 };
                 let window =
                     json!({"start": format!("{year}-01-01T00:00:00Z"), "end": format!("{year}-01-02T00:00:00Z")});
-                json!({"suggestedWindow": window})
+                json!({"suggestedWindow": window, "explanationURL": "https://ca.test/incident"})
             }
             _ => Value::Null,
         };

@@ -81,6 +81,50 @@ async fn an_address_is_renewed_with_its_profile_though_it_is_already_replaced_an
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_blocked_account_is_kept_and_named_and_only_a_deactivated_one_is_replaced() {
+    let status = |status| format!("Unable to validate JWS :: Account is not valid, has status \"{status}\"");
+    let cases = [
+        (status("revoked"), 1),
+        (
+            format!("Account blocked :: see https://ca.test/?{}", "x".repeat(900)),
+            1,
+        ),
+        ("account ID 1 is not permitted to use certificate profile".into(), 1),
+        (status("deactivated"), 2),
+    ];
+    let check = async |(detail, accounts): (String, usize)| {
+        let (mock, dir) = (Mock::start().await, tempfile::tempdir().unwrap());
+        mock.books().barred = Some(detail.clone());
+        let node = start(&lone("node", dir.path(), mock.settings())).await;
+        if accounts == 1 {
+            failure(&node, "(unauthorized)").await;
+            let said = view(&node).await["failures"][0].take();
+            let said = said.as_str().unwrap();
+            let failures = async || node.ops().metric("rookery_acme_failures_total").await > Some(1.0);
+            eventually("it has tried again", async || {
+                failures().await || mock.books().accounts > 1
+            })
+            .await;
+            assert_eq!(mock.books().accounts, 1, "{detail}");
+            assert!(said.contains(&detail) && said.contains("/account/0"), "{said}");
+            mock.books().barred = None;
+            reload(&node);
+        }
+        next_shown([&node], NAME, None).await;
+        assert_eq!(mock.books().accounts, accounts, "{detail}");
+    };
+    futures_util::future::join_all(cases.map(check)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_page_that_explains_a_time_of_renewal_is_logged() {
+    let (mock, dir) = (Mock::start().await, tempfile::tempdir().unwrap());
+    let node = start(&lone("node", dir.path(), mock.settings())).await;
+    at_rest(&node).await;
+    eventually("it is logged", async || node.log().contains("https://ca.test/incident")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_old_certificate_stands_in_for_new_domains_and_a_rate_limit_outlasts_restarts() {
     let (mock, other, dir) = (Mock::start().await, Mock::start().await, tempfile::tempdir().unwrap());
     let mut node = start(&lone("node", dir.path(), mock.settings())).await;
