@@ -140,10 +140,13 @@ impl OpsClient {
         }
     }
 
-    /// Returns a client whose requests do not wait for this one's. Through SSH there is none if a login needs the user.
+    /// Returns a client whose requests do not wait for this one's. Through SSH there is none if a login may need the user.
     pub(crate) fn second(&self) -> Option<Self> {
-        if self.address.login.is_none() {
+        let Some(login) = &self.address.login else {
             return Some(self.clone());
+        };
+        if !ssh::is_direct(login) {
+            return None;
         }
         let second = Self::at(self.address.clone(), self.token.clone(), Prompts::Forbidden);
         let log_in = |url| second.prepared(second.agent.get(url), LOGIN_TIMEOUT).call();

@@ -33,23 +33,22 @@ impl Server {
         let url = client.address();
         // A token for the public port must not travel in the clear because of a missing `s`.
         if url.starts_with("http:") {
-            match client.without_token().get_bytes("/healthz") {
+            match first_contact(|| client.without_token().get_bytes("/healthz")) {
                 Ok(_) => {}
                 Err(error @ OpsError::Unreachable { .. }) => return Err(error.into()),
+                Err(error) if error.is_temporary() => return Err(error.into()),
                 Err(OpsError::Refused(_) | OpsError::NotOurs { .. }) => bail!(
                     "{url} is not an operators' listener; give --ops USER@HOST to go through SSH, or https://HOST for the public port"
                 ),
             }
         }
-        let releases = match client.get(RELEASES) {
+        let releases = match first_contact(|| client.get(RELEASES)) {
             Err(error) if is_no_route(&error) && url.starts_with("https:") => bail!(
                 "{url} takes no releases: that needs Rookery 0.4.0 with `releases.public = true`. Or go through SSH with --ops USER@HOST"
             ),
             Err(error) if is_no_route(&error) => bail!(
                 "{url} takes no releases: it is older than Rookery 0.4.0, or no operators' listener. Upgrade it, or use `rookery module publish`"
             ),
-            // Silence is not retried here, since the address is probably wrong.
-            Err(error @ OpsError::Refused(_)) if error.is_temporary() => retried(|| client.get(RELEASES))?,
             answer => answer?,
         };
         Ok(Self { client, releases })
@@ -117,6 +116,15 @@ impl Server {
         let body = serde_json::to_vec(request).expect("requests are plain data");
         self.client.upload(path, "application/json", &body)
     }
+}
+
+/// Repeats a request if a node or its proxy has answered. Silence is not retried, since the address is probably wrong.
+fn first_contact<T>(request: impl Fn() -> Result<T, OpsError>) -> Result<T, OpsError> {
+    let mut first = match request() {
+        silence @ Err(OpsError::Unreachable { .. }) => return silence,
+        answer => Some(answer),
+    };
+    retried(|| first.take().unwrap_or_else(&request))
 }
 
 /// A server's text as one line, in which nothing controls a terminal.

@@ -44,9 +44,16 @@ impl OpsError {
                 refusal.code,
                 ErrorCode::Unavailable | ErrorCode::RateLimited | ErrorCode::NotReady | ErrorCode::Draining
             ),
-            Self::NotOurs { status, .. } => matches!(status, 408 | 429 | 502..=504),
+            Self::NotOurs { status, .. } => *status == 429 || is_proxy_outage(*status),
         }
     }
+}
+
+/// Whether a proxy says that it has no answer from the node. The node may have acted nevertheless.
+///
+/// 520 to 525 are Cloudflare's, and its 530 includes a tunnel that is down. Its 526, a refused certificate, does not pass by itself.
+fn is_proxy_outage(status: u16) -> bool {
+    matches!(status, 408 | 502..=504 | 520..=525 | 530)
 }
 
 impl fmt::Display for OpsError {
@@ -64,6 +71,13 @@ impl fmt::Display for OpsError {
                 f,
                 "{url} answered 413: a proxy limits the size of requests (client_max_body_size in nginx)"
             ),
+            Self::NotOurs { url, status: 429 } => write!(f, "{url} answered 429: a proxy limits the rate of requests"),
+            Self::NotOurs { url, status: 526 } => {
+                write!(f, "{url} answered 526: a proxy refuses the node's certificate")
+            }
+            Self::NotOurs { url, status } if is_proxy_outage(*status) => {
+                write!(f, "{url} answered {status}: a proxy has no answer from a node")
+            }
             Self::NotOurs { url, status } => {
                 write!(
                     f,

@@ -82,6 +82,18 @@ pub(super) fn agent(config: Config, login: Login, prompts: Prompts) -> ureq::Age
     ureq::Agent::with_parts(config, Ssh { login, prompts }, NoResolver)
 }
 
+/// Whether `ssh` reaches the server without a jump host or a proxy command. Only then does [`Prompts::Forbidden`] hold, because those are
+/// programs of their own, which `BatchMode` does not reach.
+pub(super) fn is_direct(login: &Login) -> bool {
+    let (login, prompts) = (login.clone(), Prompts::Forbidden);
+    // With -G, `ssh` prints its settings for the server and connects to nothing.
+    let printed = Ssh { login, prompts }.command(&["-G"]).output();
+    let is_proxy = |line: &str| line.starts_with("proxyjump ") || line.starts_with("proxycommand ");
+    printed.is_ok_and(|printed| {
+        printed.status.success() && !String::from_utf8_lossy(&printed.stdout).lines().any(is_proxy)
+    })
+}
+
 #[derive(Debug)]
 struct Ssh {
     login: Login,
@@ -89,8 +101,9 @@ struct Ssh {
 }
 
 impl Ssh {
-    fn command(&self) -> Command {
+    fn command(&self, options: &[&str]) -> Command {
         let mut command = Command::new("ssh");
+        command.args(options);
         command.args(["-o", "ConnectTimeout=30", "-o", "ServerAliveInterval=30"]);
         command.args(["-W", &self.login.listener]);
         if self.prompts == Prompts::Forbidden {
@@ -115,7 +128,7 @@ impl Connector for Ssh {
     type Out = Tunnel;
 
     fn connect(&self, details: &ConnectionDetails, _: Option<()>) -> Result<Option<Tunnel>, Error> {
-        let started = self.command().spawn();
+        let started = self.command(&[]).spawn();
         let mut child = started.map_err(|error| Error::Other(Box::new(SshError::NotStarted(error))))?;
         let (output, written) = write_to(child.stdin.take().expect("it is piped"));
         let input = read_from(child.stdout.take().expect("it is piped"));

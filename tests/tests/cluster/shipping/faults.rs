@@ -16,7 +16,8 @@ const CHUNKS: &str = "POST /v1/releases/chunks";
 const ACTIVATE: &str = "POST /v1/releases";
 
 enum Fault {
-    LoseAnswer,
+    /// Passes the request on, and answers with this status instead of the node.
+    LoseAnswer(u16),
     /// Never passes the request on, and tells the test.
     Hang(Arc<Notify>),
     Redirect,
@@ -56,9 +57,9 @@ async fn proxy(desk: &Desk, fault: impl Fn(&str, usize) -> Option<Fault> + Clone
         };
         match fault(&route, count) {
             None => tokio::task::block_in_place(pass_on),
-            Some(Fault::LoseAnswer) => {
+            Some(Fault::LoseAnswer(status)) => {
                 drop(tokio::task::block_in_place(pass_on));
-                StatusCode::BAD_GATEWAY.into_response()
+                StatusCode::from_u16(status).unwrap().into_response()
             }
             Some(Fault::Hang(reached)) => {
                 reached.notify_one();
@@ -78,7 +79,7 @@ async fn proxy(desk: &Desk, fault: impl Fn(&str, usize) -> Option<Fault> + Clone
 async fn a_request_whose_answer_is_lost_takes_effect_once() {
     let desk = Desk::new().await;
     let ops = proxy(&desk, |route, count| {
-        (route.starts_with("POST") && count == 1).then_some(Fault::LoseAnswer)
+        (route.starts_with("POST") && count == 1).then_some(Fault::LoseAnswer(502))
     })
     .await;
     for number in 1..=3 {
@@ -89,6 +90,34 @@ async fn a_request_whose_answer_is_lost_takes_effect_once() {
     }
     desk.run(&format!("deploy --rollback {ops}")).await.ok("trying again");
     assert_eq!(desk.active().await, 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_request_outlasts_an_outage_of_cloudflare_and_a_refused_certificate_ends_the_deploy() {
+    let desk = Desk::new().await;
+    let deploy = async |at: &'static str, status: u16| {
+        desk.write("site/index.html", status.to_string());
+        let ops = proxy(&desk, move |route, count| {
+            ((route, count) == (at, 1)).then_some(Fault::LoseAnswer(status))
+        })
+        .await;
+        desk.run(&format!("deploy --page site {ops}")).await
+    };
+    let outages = [
+        (CHUNKS, 520),
+        ("GET /healthz", 521),
+        ("GET /v1/releases", 522),
+        ("POST /v1/releases/plan", 523),
+        (ACTIVATE, 524),
+        (CHUNKS, 525),
+        (ACTIVATE, 530),
+    ];
+    for (number, (at, status)) in (1..).zip(outages) {
+        let words = format!("answered {status}: a proxy has no answer from a node; trying again");
+        deploy(at, status).await.ok(&words);
+        assert_eq!(desk.active().await, number);
+    }
+    deploy(CHUNKS, 526).await.fails("refuses the node's certificate");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,6 +4,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use rookery_tests::harness::free_ports;
 use tokio::net::TcpListener;
 use tokio::process::Command;
 
@@ -100,4 +101,89 @@ async fn commands_go_through_ssh_name_each_obstacle_and_leave_no_process() {
     run(&deploy).await.ok("sent 18.0 MiB");
     assert!(desk.served("/19.bin").await.unwrap().into_bytes() == vec![19; 1 << 20]);
     assert!(read("pids").lines().all(|pid| !Path::new("/proc").join(pid).exists()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs sshd"]
+async fn a_large_deploy_through_a_jump_host_asks_for_its_passphrase_once() {
+    let desk = Desk::new().await;
+    start_sshd(&desk).await;
+    let read = |file| std::fs::read_to_string(desk.path(file)).unwrap();
+    let mut keygen = Command::new("ssh-keygen");
+    keygen.args(["-t", "ed25519", "-a", "1", "-N", "open sesame", "-f"]);
+    Said::by(keygen.arg(desk.path("gate"))).await.ok("");
+    desk.write("known", format!("play {}", read("host.pub")));
+    desk.write("allowed", read("user.pub") + &read("gate.pub"));
+    desk.write("bin/ask", "#!/bin/sh\necho \"$1\" >> asked\necho open sesame\n");
+    std::fs::set_permissions(desk.path("bin/ask"), PermissionsExt::from_mode(0o755)).unwrap();
+    // One server is both hosts. The first key that a host's settings name is tried first.
+    let hosts = format!(
+        "Host gate\nIdentityFile {}\nHost jumped\nProxyJump gate\nHost piped\nProxyCommand ssh -W %h:%p gate\nHost *\n",
+        desk.path("gate").display()
+    );
+    desk.write("ssh_config", hosts + &read("ssh_config"));
+    for (host, first) in [("jumped", 0), ("piped", 20)] {
+        desk.write_site(first + 20);
+        desk.write("asked", "");
+        let mut deploy = desk.command(&format!(
+            "deploy --page site --ops ssh://{host}/{}",
+            desk.node.ops_address()
+        ));
+        deploy.env("PATH", desk.path("bin"));
+        deploy
+            .env("SSH_ASKPASS", desk.path("bin/ask"))
+            .env("SSH_ASKPASS_REQUIRE", "force");
+        Said::by(&mut deploy).await.ok("sent 20.0 MiB");
+        assert_eq!(read("asked").lines().count(), 1, "{host}: {}", read("asked"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs sshd"]
+async fn the_manuals_deploy_key_reaches_the_node_and_nothing_else() {
+    let desk = Desk::new().await;
+    start_sshd(&desk).await;
+    let read = |file| std::fs::read_to_string(desk.path(file)).unwrap();
+    let listener = desk.node.ops_address().to_string();
+    let manual = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/deploy.md");
+    let manual = std::fs::read_to_string(manual)
+        .unwrap()
+        .replace("127.0.0.1:7702", &listener);
+    let block = |start| {
+        manual
+            .split("```text\n")
+            .find(|block| block.starts_with(start))
+            .unwrap()
+    };
+    let (options, _) = block("restrict").split_once("ssh-ed25519").unwrap();
+    desk.write("known", format!("play {}", read("host.pub")));
+    desk.write("allowed", format!("{options}{}", read("user.pub")));
+    let run = async |line: &str| {
+        let mut command = desk.command(line);
+        Said::by(command.env("PATH", desk.path("bin"))).await
+    };
+    let ssh = async |line: String| {
+        let mut ssh = Command::new(desk.path("bin/ssh"));
+        ssh.args(["-o", "ExitOnForwardFailure=yes"]).args(line.split(' '));
+        Said::by(ssh.current_dir(desk.path(""))).await
+    };
+    let status = format!("status --ops ssh://play/{listener}");
+    run(&status).await.ok("");
+    let elsewhere = format!("status --ops ssh://play/{}", desk.node.client_address());
+    run(&elsewhere).await.fails("forbids forwarding");
+    assert_eq!(ssh("play echo shell".into()).await.out, "");
+    for port in [0, free_ports(1)[0]] {
+        let listen = ssh(format!("-R {port}:{listener} play true")).await;
+        listen.fails("remote port forwarding failed");
+    }
+
+    let user = Said::by(Command::new("id").arg("-un")).await.out;
+    let (rules, _) = block("Match").split_once("```").unwrap();
+    desk.write(
+        "sshd_config",
+        read("sshd_config") + &rules.replace("deploy", user.trim()),
+    );
+    run(&status).await.ok("");
+    let listen = ssh(format!("-R {}:{listener} play true", desk.path("socket").display())).await;
+    listen.fails("remote port forwarding failed");
 }
