@@ -48,8 +48,8 @@ use super::writers::Writers;
 const HEADER_WITHIN: Duration = Duration::from_secs(10);
 /// The time limit for a request with its body and answer. Does not apply to sockets.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
-/// The time limit for the routes of releases, which upload and compile. They refuse a stranger before they read a body.
-const RELEASES_WITHIN: Duration = Duration::from_secs(300);
+/// The time limit for the routes of releases and of modders, which upload and compile. They refuse a stranger before they read a body.
+const UPLOADS_WITHIN: Duration = Duration::from_secs(300);
 /// Accepting fails when there are no more file descriptors. Without a pause it would be retried in a busy loop.
 const ACCEPT_AGAIN_AFTER: Duration = Duration::from_millis(100);
 /// How long HTTP requests in progress may take when the server stops.
@@ -369,8 +369,9 @@ where
         if proxies.is_encrypted(self.client.peer, request.headers(), tls.is_some()) {
             request.extensions_mut().insert(Encrypted);
         }
-        let within = match request.uri().path().starts_with("/v1/releases") {
-            true => RELEASES_WITHIN,
+        let path = request.uri().path();
+        let within = match path.starts_with("/v1/releases") || path.starts_with("/v1/mod/") {
+            true => UPLOADS_WITHIN,
             false => ANSWER_WITHIN,
         };
         let answer = self.server.routes.call(request);

@@ -1,5 +1,6 @@
 //! The command `rookery deploy`: what it builds and ships, how it reaches a node, and what it does when the line fails.
 
+mod balancers;
 mod faults;
 mod pages;
 mod ssh;
