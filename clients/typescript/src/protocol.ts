@@ -1454,7 +1454,7 @@ export interface Pushes {
   "match.settled": {
     /** The match's id. */
     match: string;
-    /** `written`: the result and its commits count. `refused`: the result counts, but one of its commits was refused. `lost`: the result does not count, because the match was lost, or was restored from a save and may end anew. */
+    /** `written`: the result and its commits count. `refused`: the result counts, but one of its commits was refused. `lost`: the result does not count, and the match will pay nothing more. A match that is restored from a save is settled when it has ended again. */
     commits: "written" | "refused" | "lost";
   };
   /** Push. The match was lost with its node. */

@@ -1,7 +1,9 @@
 //! Decides what became of a result that was announced before it was written. Pure.
 //!
 //! The match's row decides, since its last commits share the transaction of its end. A match that is restored can end a second time, so a
-//! receipt says which end was announced: its incarnation and its result.
+//! receipt says which result was announced.
+//!
+//! Invariant: a result is settled only by a row that is over, so nothing is paid after `lost`.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -57,13 +59,16 @@ pub(crate) fn receipt_of(incarnation: u64, result: &[u8]) -> u64 {
 /// What became of the result with this receipt. None while it may still be written.
 pub(crate) fn settle(row: &MatchRow, receipt: u64) -> Option<Settlement> {
     let stored = receipt_of(row.incarnation, row.outcome.as_deref().unwrap_or_default());
+    let is_same = match row.outcome {
+        // The hashes. A restored match that has reached the same result has paid for it.
+        Some(_) => stored as u32 == receipt as u32,
+        // An erasure empties the record.
+        None => stored >> HASH_BITS <= receipt >> HASH_BITS,
+    };
     match row.status {
-        // A restored match may reach the same result with other commits.
-        _ if stored >> HASH_BITS > receipt >> HASH_BITS => Some(Settlement::Lost),
         MatchStatus::Starting | MatchStatus::Running => None,
         MatchStatus::Failed | MatchStatus::Lost => Some(Settlement::Lost),
-        // An erasure empties the record.
-        MatchStatus::Ended if row.outcome.is_some() && stored != receipt => Some(Settlement::Lost),
+        MatchStatus::Ended if !is_same => Some(Settlement::Lost),
         MatchStatus::Ended if row.commit_refused.is_some() => Some(Settlement::Refused),
         MatchStatus::Ended => Some(Settlement::Written),
     }
@@ -83,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_end_that_was_announced_counts_as_written() {
+    fn only_the_result_that_was_announced_counts_as_written_and_none_is_lost_while_it_may_be_paid() {
         use MatchStatus::{Ended, Running};
         use Settlement::{Lost, Written};
         for (row, expected) in [
@@ -92,8 +97,10 @@ mod tests {
             (row(1, Ended, None), Some(Written)),
             (row(1, Ended, Some("drawn")), Some(Lost)),
             (row(1, MatchStatus::Lost, None), Some(Lost)),
-            (row(2, Running, None), Some(Lost)),
-            (row(2, Ended, Some("won")), Some(Lost)),
+            (row(2, Running, None), None),
+            (row(2, Ended, Some("won")), Some(Written)),
+            (row(2, Ended, Some("drawn")), Some(Lost)),
+            (row(2, Ended, None), Some(Lost)),
         ] {
             assert_eq!(settle(&row, receipt_of(1, b"won")), expected, "{row:?}");
         }

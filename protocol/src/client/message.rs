@@ -247,7 +247,7 @@ pub enum ServerMessage {
         /// The match's id.
         target: MatchId,
         /// `written`: the result and its commits count. `refused`: the result counts, but one of its commits was refused. `lost`: the result
-        /// does not count, because the match was lost, or was restored from a save and may end anew.
+        /// does not count, and the match will pay nothing more. A match that is restored from a save is settled when it has ended again.
         commits: Settlement,
     },
     /// The match was lost with its node.

@@ -22,8 +22,9 @@ const ROWS_AT_ONCE: usize = 512;
 /// The most results that a client may name when it resumes.
 const NAMED_MAX: usize = 64;
 
-/// How long a row may be missing. After the database has lost writes, its owner writes it again within seconds.
-const MISSING_FOR: Duration = Duration::from_secs(30);
+/// How long a row may be missing. After the database has lost writes, its owner writes it again with its end: within seconds, or
+/// when its region is back from being cut off, for which the others wait 15 minutes.
+const MISSING_FOR: Duration = Duration::from_mins(16);
 
 impl Hub {
     pub(crate) fn await_settlement(&self, session: &Session, match_id: MatchId, claim: Claim) {

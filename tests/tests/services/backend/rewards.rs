@@ -176,3 +176,36 @@ async fn an_upgrade_waits_for_what_a_match_awaits_and_the_end_for_its_commit() {
     }
     assert_eq!(ops.metric("rookery_results_lost_total").await, Some(1.0));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn an_unconfirmed_result_that_a_restored_match_pays_is_not_called_lost() {
+    let mut cluster = with_bank(TestCluster::builder(1).postgres()).await;
+    let player = cluster.node(0).guest(Encoding::Json).await;
+    let id = player.create("bank").await;
+    player.join(&id).await.unwrap();
+    let mut database = PgConnection::connect(cluster.store_url()).await.unwrap();
+    let mut run = async |sql: &'static str| sqlx::raw_sql(sql).execute(&mut database).await.map(drop).unwrap();
+    let finish = json!({"key": "end", "gold": 5, "finish": true});
+    run("begin; lock table ledger").await;
+    player.send_unnumbered(&id, finish.clone()).await;
+    let ended = player.push_of("match.ended").await;
+    assert_eq!(ended["commits"], "unconfirmed");
+    cluster.node_mut(0).kill();
+    run("commit").await;
+
+    cluster.restart(0).await;
+    let resume = json!({"resume": {"token": player.opened()["resume_token"], "unconfirmed": {&id: ended["receipt"]}}});
+    let back = Client::open_with(cluster.node(0).client_address(), Encoding::Json, resume).await;
+    eventually("the restored match has paid", async || {
+        // Unless its last save has the end, it plays that again.
+        if back.join(&id).await.is_ok() {
+            back.send_unnumbered(&id, finish.clone()).await;
+        }
+        ledger(&cluster, player.player()).await == [5]
+    })
+    .await;
+    assert_eq!(back.push_of("match.settled").await["commits"], "written");
+    let incarnation = sqlx::query_scalar::<_, i64>("select incarnation from matches");
+    assert_eq!(incarnation.fetch_one(&mut database).await.unwrap(), 1);
+}
