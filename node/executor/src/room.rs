@@ -85,6 +85,7 @@ use self::inputs::Inputs;
 pub use self::inputs::{INPUT_DROPPED, INPUT_SLOWED};
 use self::lifecycle::Lifecycle;
 pub(crate) use self::lifecycle::is_commit;
+pub use self::lifecycle::is_http;
 pub use self::lifecycle::{NOT_PARKED, PARKED_TOO_LONG};
 use self::log::Log;
 pub use self::mail::Absence;

@@ -21,6 +21,7 @@ use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_executor::Executor;
 use rookery_executor::executor::EffectOf;
+use rookery_executor::room::is_http;
 use rookery_hosting::commits;
 use rookery_hosting::executor_host::stored_id;
 use rookery_hosting::logs::Logs;
@@ -30,7 +31,6 @@ use rookery_runtime::matches::event::Entry;
 use rookery_runtime::matches::scan::{self, SCAN_MAX};
 use rookery_store::{
     Change, Changed, ClaimError, Committed, EffectWrite, Fenced, Rejection, Scan, StoreError, ValueRow, WriteOutcome,
-    op,
 };
 use tokio::sync::{Semaphore, mpsc};
 
@@ -330,10 +330,6 @@ impl Effects {
 fn effects_of(attempt: &Attempt<Work>) -> impl Iterator<Item = (&Run<Work>, &Item<Work>)> {
     let runs = attempt.runs.iter();
     runs.flat_map(|run| run.items.iter().map(move |item| (run, item)))
-}
-
-fn is_http(effect: &Effect) -> bool {
-    matches!(effect, Effect::Backend { json, .. } if op::op_of(json).is_ok_and(|op| op == "http"))
 }
 
 /// The answer to a request of backend.wit.

@@ -1,6 +1,7 @@
 //! Commits, functions and gates on real nodes.
 
 mod answers;
+mod calling;
 mod cases;
 mod contention;
 mod functions;

@@ -263,3 +263,8 @@ impl Lifecycle {
 pub(crate) fn is_commit(effect: &Effect) -> bool {
     matches!(effect, Effect::Backend { json, .. } if op::op_of(json).is_ok_and(|op| op == "commit"))
 }
+
+/// Whether an effect is a request to an HTTP endpoint. It does not go to the store, so no epoch fences it.
+pub fn is_http(effect: &Effect) -> bool {
+    matches!(effect, Effect::Backend { json, .. } if op::op_of(json).is_ok_and(|op| op == "http"))
+}

@@ -1,6 +1,7 @@
 //! What a match still has to write: its effects, and after them its last state and its end.
 //!
-//! Invariants: effects are handed on in their order, and each one again if the match gets another epoch before it is answered. The
+//! Invariants: effects are handed on in their order, and each one again if the match gets another epoch before it is answered.
+//! An HTTP request is handed on once: it does not go to the store, so a new backup neither waits for it nor has it repeated. The
 //! end is handed on only when every effect is answered, so a row that says `ended` has none outstanding. Until the row says so the
 //! room stays, and so does the backup's copy: if this node dies, the next owner repeats the effects and then writes the end. Commits that were
 //! not handed on before the match was over go with its end, into the same transaction.
@@ -13,7 +14,7 @@ use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_store::Save;
 
 use crate::executor::callbacks::{Callbacks, EffectOf};
-use crate::room::{MatchEnd, Room, is_commit};
+use crate::room::{MatchEnd, Room, is_commit, is_http};
 
 /// The writes of one room.
 #[derive(Debug, Default)]
@@ -24,6 +25,8 @@ pub(super) struct Writes {
     performing: BTreeSet<EffectId>,
     /// The epoch under which they were handed on; none if the store has refused it.
     epoch: Option<u64>,
+    /// HTTP requests that were handed on and have no answer yet, each with its epoch.
+    calling: BTreeMap<EffectId, u64>,
     /// Only of a match that is over.
     ending: Option<Box<Ending>>,
 }
@@ -50,7 +53,15 @@ impl Writes {
     }
 
     pub(super) fn has_effects(&self) -> bool {
-        !self.performing.is_empty() || !self.held.is_empty()
+        !self.performing.is_empty() || !self.calling.is_empty() || !self.held.is_empty()
+    }
+
+    /// Notes the answer to an effect that was handed on under this epoch. Returns whether it is the one that the match waits for.
+    fn answered(&mut self, epoch: u64, id: EffectId) -> bool {
+        if self.calling.get(&id) == Some(&epoch) {
+            return self.calling.remove(&id).is_some();
+        }
+        self.epoch == Some(epoch) && self.performing.remove(&id)
     }
 
     pub(super) fn is_end_written(&self) -> bool {
@@ -99,6 +110,9 @@ impl Writes {
             };
             if is_last {
                 self.ending.get_or_insert_default().commits.insert(id, wanted);
+            } else if is_http(&wanted.effect) {
+                self.calling.insert(id, wanted.epoch);
+                callbacks.perform(wanted);
             } else {
                 self.performing.insert(id);
                 callbacks.perform(wanted);

@@ -63,7 +63,7 @@ impl Worker {
         let Some(slot) = self.slot(match_id) else { return false };
         self.touch(slot);
         let writes = self.rooms[slot].as_mut().map(|owned| &mut owned.writes);
-        writes.is_some_and(|writes| writes.epoch == Some(epoch) && writes.performing.remove(&id))
+        writes.is_some_and(|writes| writes.answered(epoch, id))
     }
 
     /// The store has refused the effects of this epoch.
