@@ -1,6 +1,7 @@
 //! The commits of matches, between an effect and the store: those of a running match, and those that go with its end.
 
 use rookery_base::metrics::{CommitOutcome, Metrics};
+use rookery_boxed::boxed;
 use rookery_cluster::retry;
 use rookery_config::Config;
 use rookery_mods::Denied;
@@ -8,7 +9,7 @@ use rookery_protocol::MatchId;
 use rookery_protocol::mods::is_marked;
 use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::machine::LogLevel;
-use rookery_store::{Commit, Committed, Rejection, SocialLimits};
+use rookery_store::{Commit, Committed, Rejection, SocialLimits, Store, StoreError};
 
 use crate::logs::Logs;
 
@@ -29,17 +30,38 @@ pub fn read(
     commit.of_match((match_id, &serial), json, config.backend.keys_for.as_millis() as u64)
 }
 
-/// Asks whether a mod may do something, until the store has answered.
+/// Whether a commit was applied before under one of its keys, so that the store would only return the first answer.
+///
+/// # Errors
+/// The store's.
+#[boxed]
+pub async fn is_repeat(store: &Store, commit: &Commit) -> Result<bool, StoreError> {
+    for (namespace, key) in Vec::from_iter(commit.key_names()) {
+        if store.read_receipt(&namespace, &key).await?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Asks whether a mod may do something, until the store has answered. A write that `was_applied` is let through in spite of a refusal:
+/// its match repeats it after a take-over or a restore, and must get the first answer. Returns whether it is such a repeat. A commit
+/// then goes to the store without its operations, since its key may be swept meanwhile.
 ///
 /// # Errors
 /// What the mod is told.
-pub async fn until_decided<F: Future<Output = Result<(), Denied>> + Send>(
+pub async fn until_decided<F, G>(
     ask: impl Fn() -> F + Send + Sync,
-) -> Result<(), Rejection> {
+    was_applied: impl Fn() -> G + Send + Sync,
+) -> Result<bool, Rejection>
+where
+    F: Future<Output = Result<(), Denied>> + Send,
+    G: Future<Output = Result<bool, StoreError>> + Send,
+{
     let asking = || async {
         match ask().await {
-            Ok(()) => Ok(Ok(())),
-            Err(Denied::Rejected(rejection)) => Ok(Err(rejection)),
+            Ok(()) => Ok(Ok(false)),
+            Err(Denied::Rejected(rejection)) => Ok(was_applied().await?.ok_or(rejection).map(|()| true)),
             Err(Denied::Store(error)) => Err(error),
         }
     };

@@ -505,7 +505,12 @@ async fn write_end(context: &NodeContext, records: &Records, logs: &Logs, end: E
         };
         let mut commit = commits::read(context.config(), (match_id, module), *id, json, *at_ms);
         if let (Ok(read), Some(of)) = (&commit, context.mods().of(module)) {
-            commit = commits::until_decided(|| of.admit_commit(read)).await.and(commit);
+            let is_repeat = || commits::is_repeat(context.store(), read);
+            let decided = commits::until_decided(|| of.admit_commit(read), is_repeat).await;
+            if let (Ok(true), Ok(repeat)) = (&decided, &mut commit) {
+                repeat.ops.clear();
+            }
+            commit = decided.and(commit);
         }
         match commit {
             Ok(commit) => admitted.push(commit),

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 pub use self::id::{EffectId, Fenced};
 use super::chat::{self, Line, WrittenLine};
 use super::commits::{self, Commit, Committed, News};
-use super::sql::{Arg, Database, Sql, Transaction};
+use super::sql::{Arg, Database, Sql, Transaction, args};
 use super::values::{ValueChange, WriteOutcome};
 use super::{Store, StoreError};
 
@@ -79,6 +79,9 @@ const ANSWER: Sql = Sql {
                on conflict (match_id, incarnation, event, idx) do update set answer = excluded.answer",
 };
 
+const KNOWN: Sql =
+    Sql::both("select idx from applied_effects where match_id = $1 and incarnation = $2 and event = $3 and idx = $4");
+
 /// Each row `[match, incarnation, event, index]`; at most $2 rows go.
 const FORGET: Sql = Sql {
     sqlite: "delete from applied_effects where (match_id, incarnation, event, idx) in (
@@ -108,6 +111,12 @@ impl Store {
         let answers = applied.await?;
         news.send(&self.inner.news);
         Ok(answers)
+    }
+
+    /// Whether an effect was applied before, so that [`Store::apply_effects`] would only return its first answer.
+    pub async fn knows_effect(&self, id: EffectId) -> Result<bool, StoreError> {
+        let args = args![id.match_id.to_string(), id.incarnation, id.event, u64::from(id.index)];
+        Ok(!self.read("read_receipt", &KNOWN, args).await?.is_empty())
     }
 
     /// Applies one effect.

@@ -91,6 +91,14 @@ impl Store {
         .await?
     }
 
+    /// Whether a live match has this name.
+    pub async fn has_name(&self, name: &str, id: MatchId) -> Result<bool, StoreError> {
+        let holders = self.read("read_match", &HOLDER, args![name]).await?;
+        holders
+            .first()
+            .map_or(Ok(false), |holder| Ok(holder.parse::<MatchId>("id")? == id))
+    }
+
     /// Takes a name from whichever match has claimed it. Returns whether one had.
     pub async fn evict_claim(&self, name: &str) -> Result<bool, StoreError> {
         Ok(!self.write_alone("release_name", &EVICT, args![name]).await?.is_empty())

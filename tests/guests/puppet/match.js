@@ -31,10 +31,12 @@ export default class {
   static manifest = { name: "game", version: "1.0.0", tickHz: 10, maxPlayers: 8, emptyMs: 60000 /* more */ };
   busy = undefined;
   ticks = 0;
+  errors = [];
 
   async message(ctx, seat, order) {
     if (order === "throw") throw new Error("planted in a match");
     if (order === "ticks") return ctx.send(seat, { ok: this.ticks });
+    if (order === "errors") return ctx.send(seat, { ok: this.errors });
     if (order.busy) this.busy = order.busy;
     ctx.send(seat, order.busy ? { ok: null } : await obey(ctx, order));
   }
@@ -47,6 +49,7 @@ export default class {
   }
 
   answer(ctx, request, { error, entries }) {
+    this.errors = [...this.errors.slice(-7), error ?? null];
     ctx.send("everyone", { request, error: error ?? null, entries: entries.map((entry) => entry.data) });
   }
 

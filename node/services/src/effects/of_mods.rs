@@ -7,7 +7,8 @@ use std::time::Duration;
 use rookery_backend::requests::Way;
 use rookery_config::Quota;
 use rookery_executor::executor::EffectOf;
-use rookery_hosting::commits::until_decided;
+use rookery_hosting::commits::{is_repeat, until_decided};
+use rookery_hosting::executor_host::stored_id;
 use rookery_mods::{Denied, Mod};
 use rookery_runtime::matches::effect::Effect;
 use rookery_store::{Change, Committed, op};
@@ -132,9 +133,27 @@ impl Effects {
                 _ => of.admit(&row, Vec::new()).await,
             }
         };
-        let decided = until_decided(admitting).await;
+        let store = self.context.store();
+        let was_applied = || async {
+            match &item.work.job {
+                Job::Write(Change::Commit(commit)) => {
+                    // It may have been refused before it was counted.
+                    of.modder().charge(Quota::Operations, 1);
+                    is_repeat(store, commit).await
+                }
+                Job::Write(Change::Value(_) | Change::Line(_)) => {
+                    store.knows_effect(stored_id(match_id, item.id)).await
+                }
+                Job::Claim(name) => store.has_name(name, match_id).await,
+                _ => Ok(false),
+            }
+        };
+        let decided = until_decided(admitting, was_applied).await;
         if !matches!(item.work.job, Job::Ask { .. } | Job::Write(Change::Commit(_))) {
             of.modder().charge(Quota::Operations, 1);
+        }
+        if let (Ok(true), Job::Write(Change::Commit(repeat))) = (&decided, &mut item.work.job) {
+            repeat.ops.clear();
         }
         if let Err(rejection) = decided {
             item.way = queue::Way::Local;

@@ -1,6 +1,6 @@
 //! Each quota refuses or slows its modder, names itself, and leaves the game's limits alone.
 
-use rookery_tests::harness::{bundled, eventually, witness};
+use rookery_tests::harness::{SqlConnection, bundled, eventually, until, witness};
 
 use super::*;
 
@@ -184,4 +184,55 @@ async fn calls_that_cause_each_other_do_not_outlast_the_quota() {
             .contains("the calls that follow from one event took more than 500 ms")
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn the_repeat_of_a_write_that_was_applied_is_refused_by_no_quota() {
+    let mut cluster = builder(1).postgres().set("matches.store_every", "1s").start().await;
+    Modder::with_mod(&cluster, "ana", &puppet(&cluster, "game", "durability: 'stored'").await).await;
+    said(&cluster, &["mod", "set", "ana", "--grant", "durability"]).await;
+    let seated = Seated::in_new(&cluster, 0, json!({"module": "ana.game"})).await;
+    let commit = |key| json!([["commit", key], ["put", null, "bag", key, "x".repeat(5_000)]]);
+    assert_eq!(seated.obey(commit("first")).await["repeat"], false);
+
+    // The match is saved while a write and a commit wait. It is restored from that save after both were applied.
+    let mut database = SqlConnection::open(cluster.store_url()).await;
+    let mut lock = SqlConnection::open(cluster.store_url()).await;
+    lock.run("begin; lock table applied_effects").await;
+    seated
+        .tell(json!([["storage", "bag"], ["write", 7, "k", "y".repeat(5_000)]]))
+        .await;
+    seated.tell(commit("second")).await;
+    let waiting = "select count(*) from saves where position('second'::bytea in part) > 0";
+    eventually("both are saved", async || database.number(waiting).await == 1).await;
+    database
+        .run(
+            "create function keep() returns trigger language plpgsql as 'begin return null; end';
+             create trigger keep before insert or update on saves for each row execute function keep();
+             create trigger keep before insert or update on images for each row execute function keep()",
+        )
+        .await;
+    lock.run("create trigger keep before delete on applied_effects for each row execute function keep(); commit")
+        .await;
+    assert_eq!(seated.next(|data| data["ok"].is_object()).await["ok"]["repeat"], false);
+    set(&cluster, "stored=1KiB").await;
+    cluster.node_mut(0).kill();
+    cluster.restart(0).await;
+
+    let player = cluster.node(0).guest(Encoding::Json).await;
+    until("the match plays", async || player.join(&seated.id).await.ok()).await;
+    let seated = Seated { player, ..seated };
+    assert_eq!(seated.obey(commit("third")).await, "quota");
+    let refused = cluster
+        .ops(0)
+        .metric(r#"rookery_commits_total{outcome="refused"}"#)
+        .await;
+    assert_eq!(refused, Some(1.0), "only the third is refused");
+    assert_eq!(
+        seated.obey(json!("errors")).await,
+        json!([null]),
+        "the answers to the write"
+    );
+    assert_eq!(seated.obey(commit("first")).await["repeat"], true);
 }
