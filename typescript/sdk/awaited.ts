@@ -7,6 +7,9 @@ import { RequestError } from "./request-error.ts";
 /** Numbers below are those of the author's own requests. */
 export const FIRST_AWAITED = 2 ** 31;
 
+/** Added to the number of a commit that nothing awaits. So a match that was loaded meanwhile knows that no code misses the answer. */
+export const UNAWAITED = 2 ** 30;
+
 /** The number of all requests about the recording, for which nothing waits. Its bytes spell "mark". */
 export const RECORDING_REQUEST = 0x6d61726b;
 
@@ -33,9 +36,9 @@ export class Awaited {
    * since none of the author's code runs when the answer comes.
    */
   ask<V>(send: (request: number) => void, read: (answer: Answer) => V, origin?: Error): Promise<V> {
-    // Requests from before the save may still be under way. They are at most 256 of 2^31 numbers, and are answered within moments.
-    this.count ??= Math.floor(this.draw() * FIRST_AWAITED);
-    const request = FIRST_AWAITED + (this.count++ % FIRST_AWAITED);
+    // Requests from before the save may still be under way. They are at most 256 of 2^30 numbers, and are answered within moments.
+    this.count ??= Math.floor(this.draw() * UNAWAITED);
+    const request = FIRST_AWAITED + (this.count++ % UNAWAITED);
     if (this.#held) this.#held.push(() => send(request));
     else send(request);
     return new Promise((resolve, reject) => {
@@ -63,7 +66,8 @@ export class Awaited {
   }
 
   /** Returns whether anything has waited for this answer. */
-  answer(request: number, answer: Answer): boolean {
+  answer(sent: number, answer: Answer): boolean {
+    const request = FIRST_AWAITED + (sent % UNAWAITED);
     const take = this.#waiting.get(request);
     if (!take) return false;
     this.#waiting.delete(request);

@@ -1,7 +1,7 @@
 // The backend of one instance of a script. Only a script that uses the backend evaluates this module and those that it alone imports.
 
 import { text } from "./arguments.ts";
-import { type Awaited, RECORDING_REQUEST } from "./awaited.ts";
+import { type Answer, type Awaited, RECORDING_REQUEST } from "./awaited.ts";
 import { CommitOfMatch } from "./commit.ts";
 import { CALLED, type Declarations } from "./declarations.ts";
 import { NAME } from "./facts.ts";
@@ -9,8 +9,9 @@ import type { Host } from "./host.ts";
 import { inspect } from "./inspect.ts";
 import { Invocation } from "./invocation.ts";
 import { Refusal } from "./refusal.ts";
-import { Requests } from "./requests.ts";
+import { Requests, resultOf } from "./requests.ts";
 import type { Context, MatchClass, Script } from "./rookery.d.ts";
+import { report, UNLOGGED } from "./trouble.ts";
 
 const ALONE_KEYS = ["name", "version", "cpuMs"];
 
@@ -41,6 +42,16 @@ export class Backend {
         throw new TypeError(`keepRecording takes a number of days above 0, not ${inspect(days)}`);
       note({ op: "keep_recording", days: days === Infinity ? undefined : days });
     };
+  }
+
+  /** Takes the answer to a commit that nothing awaited, and that was made before the match was loaded. Only a failure is trouble. */
+  answerEarlierCommit(answer: Answer): void {
+    try {
+      resultOf("a commit from before the match was loaded", answer);
+    } catch (error) {
+      // The node logs what the backend refuses.
+      report(this.host, "request_failed", "commit", String(error), typeof answer === "string" ? undefined : UNLOGGED);
+    }
   }
 
   /** The declarations for the manifest. */

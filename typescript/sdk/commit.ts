@@ -1,7 +1,7 @@
 // Commits as authors write them. Each operation is checked and copied when it is added.
 
 import { any, flag, natural, oneOf, optionsOf, ownerOf, text, toJson, whole } from "./arguments.ts";
-import type { Answer } from "./awaited.ts";
+import { type Answer, UNAWAITED } from "./awaited.ts";
 import { type Host, LEVELS } from "./host.ts";
 import { RELATION_KIND, type Requests, resultOf } from "./requests.ts";
 import type { Commit, Committed, MatchCommit } from "./rookery.d.ts";
@@ -136,7 +136,7 @@ export class CommitOfMatch extends Operations implements MatchCommit {
     const send = (request: number): void => {
       const fields = this.#close("its call ended");
       // Sent, a commit without operations would use up its key.
-      if (fields || this.#isAwaited) host.ask(request, `{${head}${fields || ',"ops":[]'}}`);
+      if (fields || this.#isAwaited) host.ask(this.#isAwaited ? request : request + UNAWAITED, `{${head}${fields || ',"ops":[]'}}`);
       else awaited.answer(request, [["", '{"ok":{"results":[],"repeat":false}}', ""]]);
     };
     const read = (answer: Answer): Committed => {

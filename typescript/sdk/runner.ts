@@ -1,7 +1,7 @@
 // The exports of match.wit, as calls of the author's class. The engine calls a runner, and so does the mock host. Records are arrays.
 
 import { watchLoad, watchSave } from "./adapters.ts";
-import { type Answer, Awaited, FIRST_AWAITED, RECORDING_REQUEST } from "./awaited.ts";
+import { type Answer, Awaited, FIRST_AWAITED, RECORDING_REQUEST, UNAWAITED } from "./awaited.ts";
 import type { Backend } from "./backend.ts";
 import { CODECS, type Codec, decodeForeign } from "./codec.ts";
 import { declare, listTopLevel } from "./constants.ts";
@@ -180,7 +180,8 @@ export class Runner {
       // A script that has awaited nothing may use such numbers itself.
       if (this.awaited.count !== 0) {
         const example = "the answer to a request from before the match was loaded is dropped, and the code that awaited it does not run";
-        report(this.host, "request_failed", "", example);
+        if (request >= FIRST_AWAITED + UNAWAITED && this.backend) this.backend.answerEarlierCommit(rows);
+        else report(this.host, "request_failed", "", example);
         return;
       }
     }

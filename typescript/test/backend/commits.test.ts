@@ -147,6 +147,24 @@ test("a commit that the node does not take is logged", () => {
   assertEqual(host.node.lines, ['the commit "a" was not made: busy']);
 });
 
+test("a commit from before a restore is trouble only if it fails, or was awaited", () => {
+  const cases: [typeof act, number, RegExp | undefined][] = [
+    [(ctx) => void ctx.commit().add("ana", "gold", 1), 1, undefined],
+    [(ctx) => void ctx.commit().add("ana", "gold", -1), 0, /before the match was loaded: floor/],
+    [(ctx) => ctx.commit().add("ana", "gold", 1), 1, /the code that awaited it does not run/],
+  ];
+  for (const [commit, gold, expected] of cases) {
+    const { host, backend, run } = begin();
+    host.holdRequests();
+    run(commit);
+    host.restore();
+    host.releaseRequests();
+    const examples = host.trouble.map(({ example }) => example);
+    assertEqual([backend.counter("ana", "gold"), examples.length], [gold, expected ? 1 : 0]);
+    assert(!expected || expected.test(examples[0]), examples[0]);
+  }
+});
+
 test("wrong arguments throw in the call", () => {
   const none = undefined as never;
   const cases: [(commit: Commit) => unknown, string][] = [
