@@ -25,18 +25,8 @@ impl<T: Send + 'static> Background<T> {
         if sender.is_some() {
             return;
         }
-        let ((jobs, inbox), runtime) = (sync_channel(INBOX_MAX), tokio::runtime::Handle::current());
-        let started = std::thread::Builder::new().name(name.into()).spawn(move || {
-            let _entered = runtime.enter();
-            if let Err(error) = rookery_platform::process::lower_thread_priority(NICE) {
-                tracing::warn!(%error, "viewers are served at the priority of players");
-            }
-            work(inbox);
-        });
-        match started {
-            Ok(_) => *sender = Some(jobs),
-            Err(error) => tracing::error!(%error, name, "a thread for viewers cannot be started"),
-        }
+        let (jobs, inbox) = sync_channel(INBOX_MAX);
+        *sender = spawn_low(name, move || work(inbox)).then_some(jobs);
     }
 
     /// Queues a job. It is dropped if the thread does not run, or its inbox is full.
@@ -44,6 +34,20 @@ impl<T: Send + 'static> Background<T> {
         let mut sender = self.0.lock();
         sender.take_if(|sender| matches!(sender.try_send(Box::new(job)), Err(TrySendError::Disconnected(_))));
     }
+}
+
+/// Starts a thread of low priority, and returns whether it runs.
+pub(crate) fn spawn_low(name: &str, work: impl FnOnce() + Send + 'static) -> bool {
+    let runtime = tokio::runtime::Handle::current();
+    let started = std::thread::Builder::new().name(name.into()).spawn(move || {
+        let _entered = runtime.enter();
+        if let Err(error) = rookery_platform::process::lower_thread_priority(NICE) {
+            tracing::warn!(%error, "viewers are served at the priority of players");
+        }
+        work();
+    });
+    let started = started.inspect_err(|error| tracing::error!(%error, name, "a thread for viewers cannot be started"));
+    started.is_ok()
 }
 
 /// The answer to a job that was dropped, or has waited for too long.

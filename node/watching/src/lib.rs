@@ -9,7 +9,7 @@
 //! `watch` and `replay` serve the clients' requests, by the rules of `access`.
 //!
 //! Invariants: only a camera turns a match into bytes for a viewer. No viewer is told a match's id. All work that grows with the viewers of a
-//! match runs on two threads of low priority. A replay is computed from the stored recording alone.
+//! match runs on threads of low priority. A replay is computed from the stored recording alone.
 
 mod access;
 mod audience;

@@ -1,35 +1,38 @@
-//! The thread that computes replays, and whose turn it is. A player pays for its time from their share.
+//! Computes replays, on threads of their own and in turns. A player pays for that time from their share.
 
 mod projector;
 mod reels;
+mod threads;
+mod turns;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use rookery_base::share::{Payer, Places, Sizes};
+use rookery_base::share::Payer;
 use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_hosting::matches::Matches;
 use rookery_hosting::modules::Purpose;
 use rookery_hosting::recordings::whole::WholeRecording;
-use rookery_platform::clock::thread_cpu;
 use rookery_protocol::Seat;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::Over;
 use rookery_protocol::peer::audience::Roster;
 use rookery_store::MatchRow;
-use tokio::sync::oneshot;
 
 use self::projector::Projector;
-use self::reels::{Film, KEPT_FOR, unplayable};
-use crate::background::{Background, busy};
+use self::reels::{Film, unplayable};
+use self::threads::Threads;
+use crate::background::busy;
 use crate::stage::end_of;
 
 const CLIP_MS_MAX: u64 = 60_000;
+
+/// Replays use half of the cores, and at most so many. A low priority would not keep them from using up a container's quota.
+const THREADS_MAX: usize = 8;
 
 /// How long a request waits for its turn.
 pub(crate) const TURN_WITHIN: Duration = Duration::from_secs(10);
@@ -56,20 +59,17 @@ pub struct Clip {
 pub struct Replays {
     context: Arc<NodeContext>,
     matches: Arc<Matches>,
-    turn: Places,
-    thread: Background<Job>,
+    threads: Threads,
 }
-
-struct Job(Box<dyn FnOnce(&mut Projector) + Send>);
 
 #[boxed]
 impl Replays {
     pub(crate) fn new(context: &Arc<NodeContext>, matches: &Arc<Matches>) -> Self {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
             context: Arc::clone(context),
             matches: Arc::clone(matches),
-            turn: Places::new(Sizes::shared(1, 1)),
-            thread: Background::default(),
+            threads: Threads::new((cores / 2).clamp(1, THREADS_MAX)),
         }
     }
 
@@ -123,32 +123,13 @@ impl Replays {
 
     async fn in_turn<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&mut Projector) -> Result<T, Refusal> + Send + 'static,
+        work: impl FnOnce(&Projector) -> Result<T, Refusal> + Send + 'static,
     ) -> Result<T, Refusal> {
         let _timer = self.context.metrics().replay_seconds.start_timer();
-        let _turn = (tokio::time::timeout(TURN_WITHIN, self.turn.take()).await).map_err(|_| busy())?;
-        let (reply, answer) = oneshot::channel();
-        self.thread.start("replays", |inbox| run(&inbox));
-        self.thread.send(Job(Box::new(move |projector| {
-            if !reply.is_closed() {
-                let (began, result) = (thread_cpu(), work(projector));
-                let _ = reply.send((result, thread_cpu().saturating_sub(began)));
-            }
-        })));
-        let (result, took) = answer.await.map_err(|_| busy())?;
-        Payer::current().charge(took);
+        let payer = Payer::current();
+        let answer = self.threads.run(payer.player_id(), TURN_WITHIN, work).await;
+        let (result, took) = answer.ok_or_else(busy)?;
+        payer.charge(took);
         result
-    }
-}
-
-fn run(inbox: &Receiver<Box<Job>>) {
-    let mut projector = Projector::default();
-    loop {
-        match inbox.recv_timeout(KEPT_FOR / 4) {
-            Ok(job) => job.0(&mut projector),
-            Err(RecvTimeoutError::Timeout) => {}
-            Err(RecvTimeoutError::Disconnected) => return,
-        }
-        projector.make_room();
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use rookery_platform::clock::thread_cpu;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::audience::Beat;
@@ -32,7 +33,7 @@ const CURSOR_BYTES: usize = 16 << 10;
 pub(super) struct Projector {
     pub(super) reels: Reels,
     /// The oldest first.
-    cursors: VecDeque<Cursor>,
+    cursors: Mutex<VecDeque<Cursor>>,
 }
 
 /// A recording that was played up to a place.
@@ -52,13 +53,19 @@ struct Cursor {
 }
 
 impl Projector {
-    pub(super) fn clip(&mut self, film: &Film, wanted: Wanted) -> Result<Clip, Refusal> {
+    pub(super) fn clip(&self, film: &Film, wanted: Wanted) -> Result<Clip, Refusal> {
         let epoch = film.whole.chapters().last().map(|chapter| chapter.epoch());
         let key = |at_ms| (film.match_id, epoch, wanted.seat, at_ms);
         let is_wanted =
             |cursor: &Cursor| cursor.key == key(wanted.from) && Some(&cursor.name) == wanted.cursor.as_ref();
-        let found = self.cursors.iter().position(is_wanted);
-        let mut playhead = match found.and_then(|index| self.cursors.remove(index)) {
+        let found = {
+            let mut cursors = self.cursors.lock();
+            cursors
+                .iter()
+                .position(is_wanted)
+                .and_then(|index| cursors.remove(index))
+        };
+        let mut playhead = match found {
             Some(cursor) => cursor.playhead,
             None => Box::new(self.seek(film, wanted.seat, wanted.from)?),
         };
@@ -79,7 +86,7 @@ impl Projector {
         );
         let state = playhead.stage.state.as_ref();
         let state_bytes = state.map_or(0, |(replica, _)| replica.bytes() + 128 * replica.rows());
-        self.cursors.push_back(Cursor {
+        self.cursors.lock().push_back(Cursor {
             name: cursor.clone(),
             key: key(until),
             bytes: CURSOR_BYTES + state_bytes + playhead.stage.values.bytes(),
@@ -89,11 +96,12 @@ impl Projector {
         Ok(Clip { data, until, cursor })
     }
 
-    pub(super) fn make_room(&mut self) {
+    pub(super) fn make_room(&self) {
         self.reels.make_room();
-        let mut bytes: usize = self.cursors.iter().map(|cursor| cursor.bytes).sum();
+        let mut cursors = self.cursors.lock();
+        let mut bytes: usize = cursors.iter().map(|cursor| cursor.bytes).sum();
         while let Some(cursor) =
-            (self.cursors).pop_front_if(|oldest| bytes > CURSOR_BYTES_MAX || oldest.made.elapsed() > KEPT_FOR)
+            cursors.pop_front_if(|oldest| bytes > CURSOR_BYTES_MAX || oldest.made.elapsed() > KEPT_FOR)
         {
             bytes -= cursor.bytes;
         }
@@ -103,13 +111,16 @@ impl Projector {
     ///
     /// Rows on the edge of an area of interest depend on the past. So two cameras run from the base, one with all of these rows and one with
     /// none. Unless they come to agree, the seek begins a chapter earlier.
-    fn seek(&mut self, film: &Film, view: Seat, at_ms: u64) -> Result<Playhead, Refusal> {
+    fn seek(&self, film: &Film, view: Seat, at_ms: u64) -> Result<Playhead, Refusal> {
         let (chapters, done_at) = (film.whole.chapters(), thread_cpu() + LOOK_BACK_TIME);
         let mut first = film.whole.chapter_at(at_ms);
         loop {
-            let reel = self.reels.get(film, first, at_ms)?;
-            let (mut stage, mut cameras) = (Stage::new(link_of(film.match_id), reel.roster.head.clone()), Vec::new());
-            camera::play(&reel.scene, &mut stage, &mut []).map_err(unplayable)?;
+            let (mut stage, place) = self.reels.with(film, first, at_ms, |reel| {
+                let mut stage = Stage::new(link_of(film.match_id), reel.roster.head.clone());
+                camera::play(&reel.scene, &mut stage, &mut []).map_err(unplayable)?;
+                Ok((stage, reel.scene.place))
+            })?;
+            let mut cameras = Vec::new();
             // The base of a new instance has no state yet.
             let schema = film
                 .modules
@@ -118,11 +129,7 @@ impl Projector {
             if view != AUDIENCE && schema.is_some_and(|schema| schema.has_areas()) {
                 cameras = vec![Camera::new(view, &mut stage), Camera::widest(view, &mut stage)];
             }
-            let mut playhead = Playhead {
-                stage,
-                cameras,
-                place: reel.scene.place,
-            };
+            let mut playhead = Playhead { stage, cameras, place };
             self.play(film, &mut playhead, at_ms)?;
             let Playhead { stage, cameras, .. } = &mut playhead;
             let is_decided = cameras
@@ -149,7 +156,7 @@ impl Projector {
     }
 
     /// Plays all beats up to this time.
-    fn play(&mut self, film: &Film, playhead: &mut Playhead, until_ms: u64) -> Result<(), Refusal> {
+    fn play(&self, film: &Film, playhead: &mut Playhead, until_ms: u64) -> Result<(), Refusal> {
         let (chapters, last) = (film.whole.chapters(), film.whole.chapter_at(until_ms));
         let end_of = |index: usize| place(chapters[index].start().incarnation, chapters[index].last());
         let first = (0..=last)
@@ -157,13 +164,13 @@ impl Projector {
             .take_while(|index| end_of(*index) > playhead.place)
             .last();
         for index in first.unwrap_or(last + 1)..=last {
-            let reel = self.reels.get(film, index, until_ms)?;
-            // It is ahead of the playhead only after a gap.
-            playhead.play(&reel.scene)?;
-            let beats = reel.beats[reel.beats.partition_point(|beat| beat.place <= playhead.place)..].iter();
-            for beat in beats.take_while(|beat| beat.place <= end_of(index) && beat.at_ms <= until_ms) {
-                playhead.play(beat)?;
-            }
+            self.reels.with(film, index, until_ms, |reel| {
+                // It is ahead of the playhead only after a gap.
+                playhead.play(&reel.scene)?;
+                let beats = reel.beats[reel.beats.partition_point(|beat| beat.place <= playhead.place)..].iter();
+                let mut beats = beats.take_while(|beat| beat.place <= end_of(index) && beat.at_ms <= until_ms);
+                beats.try_for_each(|beat| playhead.play(beat))
+            })?;
             if index < last {
                 playhead.place = end_of(index);
             }

@@ -1,12 +1,13 @@
 //! Chapters of recordings, replayed into beats as far as somebody has asked. All viewers of a match share them, whatever their view.
+//! Threads work on different chapters at once.
 //!
 //! Invariant: nothing but beats comes of a replayed event. Its effects, follow-ups and log lines are dropped.
 
-use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use rookery_hosting::recordings::whole::{Chapter, WholeRecording};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::Over;
@@ -49,12 +50,19 @@ pub(super) struct Reel {
     /// Why it cannot be extended.
     failure: Option<Refusal>,
     bytes: usize,
-    used: Instant,
 }
 
 /// By the match, and by the epoch and the place of the chapter's base.
 #[derive(Default)]
-pub(super) struct Reels(HashMap<(MatchId, u64, u64), Reel>);
+pub(super) struct Reels(Mutex<HashMap<(MatchId, u64, u64), Slot>>);
+
+struct Slot {
+    /// Locked while a thread extends or plays it. Nobody waits for this lock while they hold that of [`Reels`].
+    reel: Arc<Mutex<Option<Reel>>>,
+    /// The reel's size when it was last seen unlocked.
+    bytes: usize,
+    used: Instant,
+}
 
 pub(super) fn unplayable(why: impl std::fmt::Display) -> Refusal {
     Refusal::new(
@@ -64,22 +72,28 @@ pub(super) fn unplayable(why: impl std::fmt::Display) -> Refusal {
 }
 
 impl Reels {
-    /// Returns a reel with all beats of the chapter up to this match time.
-    pub(super) fn get(&mut self, film: &Film, index: usize, mut until_ms: u64) -> Result<&Reel, Refusal> {
+    /// Calls `play` with a reel that has all beats of the chapter up to this match time.
+    pub(super) fn with<T>(
+        &self,
+        film: &Film,
+        index: usize,
+        mut until_ms: u64,
+        play: impl FnOnce(&Reel) -> Result<T, Refusal>,
+    ) -> Result<T, Refusal> {
         let chapter = &film.whole.chapters()[index];
-        let key = (
+        let slot = self.slot((
             film.match_id,
             chapter.epoch(),
             place(chapter.start().incarnation, chapter.after()),
-        );
-        if !self.0.contains_key(&key) {
-            self.make_room();
-        }
-        let reel = match self.0.entry(key) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => new.insert(Reel::new(film, chapter)?),
+        ));
+        let mut locked = slot.lock();
+        let reel = match &mut *locked {
+            Some(known) => known,
+            new @ None => {
+                self.make_room();
+                new.insert(Reel::new(film, chapter)?)
+            }
         };
-        reel.used = Instant::now();
         if reel.last.0 < chapter.last() && reel.last.1 <= until_ms {
             reel.failure.clone().map_or(Ok(()), Err)?;
             // It has lost its instance to others, and would again.
@@ -89,28 +103,42 @@ impl Reels {
             let extended = reel.extend(film, chapter, until_ms.saturating_add(AHEAD_MS));
             extended.inspect_err(|refusal| reel.failure = Some(refusal.clone()))?;
         }
-        Ok(reel)
+        play(reel)
     }
 
-    pub(super) fn roster(&mut self, film: &Film) -> Result<Roster, Refusal> {
-        Ok(self
-            .get(film, film.whole.chapter_at(u64::MAX), u64::MAX)?
-            .roster
-            .clone())
+    pub(super) fn roster(&self, film: &Film) -> Result<Roster, Refusal> {
+        self.with(film, film.whole.chapter_at(u64::MAX), u64::MAX, |reel| {
+            Ok(reel.roster.clone())
+        })
     }
 
-    /// Drops what was used least recently, or not for long.
-    pub(super) fn make_room(&mut self) {
-        let mut reels: Vec<&mut Reel> = self.0.values_mut().collect();
-        reels.sort_unstable_by_key(|reel| std::cmp::Reverse(reel.used));
-        let open = reels.iter_mut().filter(|reel| reel.playback.is_some());
-        open.skip(INSTANCES_MAX).for_each(|reel| reel.playback = None);
-        let mut bytes = 0;
-        let first_dropped = reels.into_iter().find_map(|reel| {
-            bytes += reel.bytes;
-            (bytes > BYTES_MAX || reel.used.elapsed() > KEPT_FOR).then_some(reel.used)
+    fn slot(&self, key: (MatchId, u64, u64)) -> Arc<Mutex<Option<Reel>>> {
+        let (mut slots, used) = (self.0.lock(), Instant::now());
+        let slot = slots.entry(key).or_insert_with(|| Slot {
+            reel: Arc::default(),
+            bytes: 0,
+            used,
         });
-        self.0.retain(|_, reel| Some(reel.used) > first_dropped);
+        slot.used = used;
+        Arc::clone(&slot.reel)
+    }
+
+    /// Drops what was used least recently, or not for long. A reel that is in use keeps its instance.
+    pub(super) fn make_room(&self) {
+        let mut all = self.0.lock();
+        let mut slots: Vec<&mut Slot> = all.values_mut().collect();
+        slots.sort_unstable_by_key(|slot| std::cmp::Reverse(slot.used));
+        let (mut bytes, mut instances) = (0, 0);
+        let first_dropped = slots.into_iter().find_map(|slot| {
+            if let Some(Some(reel)) = slot.reel.try_lock().as_deref_mut() {
+                instances += usize::from(reel.playback.is_some());
+                reel.playback.take_if(|_| instances > INSTANCES_MAX);
+                slot.bytes = reel.bytes;
+            }
+            bytes += slot.bytes;
+            (bytes > BYTES_MAX || slot.used.elapsed() > KEPT_FOR).then_some(slot.used)
+        });
+        all.retain(|_, slot| Some(slot.used) > first_dropped);
     }
 }
 
@@ -132,7 +160,6 @@ impl Reel {
             last: (chapter.after(), 0),
             playback: Some(playback),
             failure: None,
-            used: Instant::now(),
         })
     }
 
