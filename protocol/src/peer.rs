@@ -555,6 +555,8 @@ pub struct Holdings {
     pub backups: Vec<(NodeName, u64)>,
     pub zone: Option<String>,
     pub region: Option<String>,
+    /// How many of its matches belong in each other region, and may be moved there.
+    pub abroad: Vec<(String, u64)>,
     /// Whether it takes more matches and copies.
     pub has_room: bool,
     /// Whether it takes players.
@@ -577,6 +579,11 @@ pub enum Shed {
         count: u64,
     },
     Sessions {
+        to: NodeName,
+        count: u64,
+    },
+    /// Matches that belong in the region of `to`. Only a node that has reported such matches gets this order.
+    Abroad {
         to: NodeName,
         count: u64,
     },

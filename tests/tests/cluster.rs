@@ -23,6 +23,7 @@ mod cluster {
     mod far;
     mod fencing;
     mod godot;
+    mod homecoming;
     mod hostile;
     mod insight;
     mod intruders;

@@ -4,7 +4,7 @@
 //! Invariants: nothing moves while the nodes are within a quarter of their share, or before they have been further apart for some time.
 //! Once begun it goes on until they are much closer than that, so it does not begin again at once. Nothing moves to a node that has
 //! more than its giver afterwards, and no backup moves into its owner's zone from another one. Each region is evened out by itself:
-//! nothing moves from one to another.
+//! nothing moves from one to another, except a match that returns to the region in which it was created.
 #![deny(clippy::disallowed_methods)]
 
 // The driver reads the clock.
@@ -18,6 +18,9 @@ use rookery_protocol::peer::{Holdings, Shed};
 
 /// For how long the nodes must have been uneven, with the same members. Most steps of a rolling restart follow each other sooner.
 const UNEVEN_FOR_MS: u64 = 10_000;
+
+/// The most matches that one node sends back to their regions in a round.
+const HOMEWARD_MAX: u64 = 32;
 
 /// What all nodes hold.
 pub type Survey = BTreeMap<NodeName, Holdings>;
@@ -74,12 +77,22 @@ impl Kind {
 pub struct Balance {
     /// Since when each kind is uneven, or is being evened out.
     since_ms: BTreeMap<Kind, u64>,
+    /// Since when there are matches that could return to their regions.
+    abroad_since_ms: Option<u64>,
 }
 
 impl Balance {
     /// Returns the next round. The caller begins with a new [`Balance`] whenever the members change.
     pub fn step(&mut self, now_ms: u64, survey: &Survey) -> Plan {
-        let (regions, mut due) = (by_region(survey), Vec::new());
+        let (mut plan, afterwards) = homeward(survey);
+        self.abroad_since_ms = (!plan.is_empty()).then(|| self.abroad_since_ms.unwrap_or(now_ms));
+        if self
+            .abroad_since_ms
+            .is_some_and(|since_ms| now_ms < since_ms + UNEVEN_FOR_MS)
+        {
+            plan.clear();
+        }
+        let (regions, mut due) = (by_region(&afterwards), Vec::new());
         for kind in Kind::ALL {
             let since_ms = *self.since_ms.entry(kind).or_insert(now_ms);
             let is_due = now_ms >= since_ms + UNEVEN_FOR_MS;
@@ -89,13 +102,51 @@ impl Balance {
                 self.since_ms.remove(&kind);
             }
         }
-        round(&regions, &due)
+        followed_by(plan, round(&regions, &due))
     }
 }
 
 /// Returns the next round for an operator who does not want to wait. It is empty when the nodes are as even as they get.
 pub fn round_now(survey: &Survey) -> Plan {
-    round(&by_region(survey), &Kind::ALL)
+    let (plan, afterwards) = homeward(survey);
+    followed_by(plan, round(&by_region(&afterwards), &Kind::ALL))
+}
+
+/// Plans the return of matches to their regions, each to the emptiest node there that has room. Also returns the survey without the
+/// matches that can return, so that those are not spread over the region that they are about to leave.
+fn homeward(survey: &Survey) -> (Plan, Survey) {
+    let (mut plan, mut afterwards) = (Plan::new(), survey.clone());
+    let mut given: BTreeMap<&NodeName, u64> = BTreeMap::new();
+    for (from, holdings) in survey {
+        let (mut orders, mut left) = (BTreeMap::<_, u64>::new(), HOMEWARD_MAX);
+        for (region, count) in &holdings.abroad {
+            let takes = |name: &&NodeName| survey[*name].has_room && survey[*name].region.as_ref() == Some(region);
+            let takers = Vec::from_iter(survey.keys().filter(takes));
+            if let Some(own) = afterwards.get_mut(from).filter(|_| !takers.is_empty()) {
+                own.matches = own.matches.saturating_sub(*count);
+            }
+            for _ in 0..left.min(*count) {
+                let load = |name: &&NodeName| survey[*name].matches + given.get(name).unwrap_or(&0);
+                let Some(to) = takers.iter().copied().min_by_key(load) else {
+                    break;
+                };
+                *given.entry(to).or_default() += 1;
+                *orders.entry(to.clone()).or_default() += 1;
+                left -= 1;
+            }
+        }
+        for (to, count) in orders {
+            plan.entry(from.clone()).or_default().push(Shed::Abroad { to, count });
+        }
+    }
+    (plan, afterwards)
+}
+
+fn followed_by(mut plan: Plan, more: Plan) -> Plan {
+    for (node, orders) in more {
+        plan.entry(node).or_default().extend(orders);
+    }
+    plan
 }
 
 /// Nodes without a region count as one.

@@ -28,19 +28,24 @@ impl Rebalance {
         let (client, mut total) = (self.ops.client()?, Rebalanced::default());
         for _ in 0..ROUNDS_MAX {
             let round: Rebalanced = client.post("/v1/cluster/rebalance", json!({}))?;
-            if round == Rebalanced::default() {
+            total += round;
+            if round.matches + round.backups + round.sessions == 0 {
                 say(match self.ops.json {
                     true => pretty(&total),
+                    false if round.abroad > 0 => format!(
+                        "nothing more to move, but {} matches stay outside their regions until a node there is ready and has room",
+                        round.abroad
+                    ),
                     false => "nothing more to move; `rookery status` shows what each node has".into(),
                 });
                 return Ok(ExitCode::SUCCESS);
             }
-            total += round;
             if !self.ops.json {
                 let Rebalanced {
                     matches,
                     backups,
                     sessions,
+                    ..
                 } = total;
                 say(format!(
                     "so far: {matches} matches and {backups} backups moved, {sessions} sessions asked to move"

@@ -39,6 +39,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::task::TaskTracker;
 
 pub use self::callbacks::{Callbacks, EffectOf, ImageToSave, Taped};
+pub use self::command::Footing;
 use self::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, busy};
 pub use self::command::{Frozen, FrozenSleeper, Seats, SuspendedMatch, SuspendedRoom, Switch, TapeOrder};
 pub use self::new_match::{NewMatch, Origin, Restored, WokenRoom};
@@ -197,6 +198,11 @@ impl Executor {
     /// Whether the match is on its thread, released or not, running or over. None if the thread cannot be asked.
     pub async fn holds(&self, match_id: MatchId) -> Option<bool> {
         self.ask(match_id, |reply| ControlCommand::Holds { reply }).await
+    }
+
+    /// How a match stands after all commands that were queued before. None if it is not here, or its thread cannot be asked.
+    pub async fn footing(&self, match_id: MatchId) -> Option<Footing> {
+        self.ask(match_id, |reply| ControlCommand::Footing { reply }).await?
     }
 
     /// Returns when a new match has its first backup, or begins without one.

@@ -133,7 +133,7 @@ impl Matches {
         if let Some(creator) = creator {
             self.check_sleepers(creator, &published.manifest).await?;
         }
-        let mut row = self.new_row(&published, params, creator);
+        let mut row = self.with_home(self.new_row(&published, params, creator));
         if let Some(hash) = &request.password {
             row.limits = start_record::locked_limits_text(&row.limits, hash);
         }
@@ -213,6 +213,14 @@ impl Matches {
             creator_alive_max: None,
             ..self.new_row(published, Bytes::new(), None)
         }
+    }
+
+    /// Notes in a new row the region of its first owner. Rebalancing brings the match back there, wherever it has had to go.
+    pub fn with_home(&self, mut row: NewRow) -> NewRow {
+        if let Some(region) = self.member.region_of(&row.owner.name) {
+            row.limits = start_record::homed_limits_text(&row.limits, &region);
+        }
+        row
     }
 
     async fn create_row(self: &Arc<Self>, published: Published, row: NewRow) -> Result<MatchId, Refusal> {

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use rookery_base::backoff;
 use rookery_boxed::boxed;
+use rookery_executor::executor::Footing;
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 use rookery_store::{Configuration, MatchRow, MatchStatus, StoreError};
 
@@ -142,44 +143,132 @@ impl Matches {
 
     /// Drops a match if it is not ours according to the store, and has its players told.
     pub(super) async fn drop_if_lost(&self, match_id: MatchId) -> Result<(), StoreError> {
-        let was_leaving = self.leaving.contains(match_id);
         let Some(epoch) = self.executor.held_epoch_of(match_id) else {
             return Ok(());
         };
         // Read after the epoch. The row may have a later one because the match has got another backup.
         let row = self.context.store().read_match(match_id).await?;
-        if self.context.store().mends(match_id, row.as_ref()) {
-            return Ok(());
-        }
-        // A move is no conflict. If it fails, it finds out itself who owns the match.
-        if (was_leaving || self.leaving.contains(match_id)) && row.as_ref().is_some_and(|row| row.status.is_live()) {
-            return Ok(());
-        }
-        // This node is parking it or putting it to sleep, which is no conflict.
-        if row
-            .as_ref()
-            .is_some_and(|row| (row.is_parked() || row.is_sleeping()) && row.configuration.epoch == epoch + 1)
+        if self.context.store().mends(match_id, row.as_ref())
+            || row
+                .as_ref()
+                .is_some_and(|row| is_ours(row, self.context.local(), epoch))
         {
-            self.executor.drop_match(match_id, epoch);
             return Ok(());
         }
-        if row.as_ref().is_some_and(|row| row.status == MatchStatus::Lost) {
-            self.executor.keep_recording(match_id);
-        }
-        let is_ours = row.is_some_and(|row| {
-            let Configuration {
-                epoch: stored, owner, ..
-            } = &row.configuration;
-            row.status.is_live() && *stored >= epoch && owner == self.context.local()
-        });
-        if !is_ours {
-            tracing::warn!(target = %match_id, epoch, "a match is no longer ours, and is dropped");
-            self.context.metrics().ownership_conflicts.inc();
-            self.executor.drop_match(match_id, epoch);
-            if self.lost.try_send(match_id).is_err() {
-                tracing::error!(target = %match_id, "too many matches were lost at once: players of this one are not told");
+        // Asked after the row: a move may have begun and ended while that was read.
+        let footing = self.executor.footing(match_id).await;
+        match judge(row.as_ref(), self.context.local(), epoch, footing) {
+            Verdict::OwnChange => {}
+            Verdict::Stowed => self.executor.drop_match(match_id, epoch),
+            Verdict::Conflict => {
+                if row.is_some_and(|row| row.status == MatchStatus::Lost) {
+                    self.executor.keep_recording(match_id);
+                }
+                tracing::warn!(target = %match_id, epoch, "a match is no longer ours, and is dropped");
+                self.context.metrics().ownership_conflicts.inc();
+                self.executor.drop_match(match_id, epoch);
+                if self.lost.try_send(match_id).is_err() {
+                    tracing::error!(target = %match_id, "too many matches were lost at once: players of this one are not told");
+                }
             }
         }
         Ok(())
+    }
+}
+
+/// Why the row of a match does not name this node.
+#[derive(Debug, PartialEq, Eq)]
+enum Verdict {
+    /// This node has moved or ended the match, or is doing so, and finds out there who owns it.
+    OwnChange,
+    /// This node has parked the match or put it to sleep.
+    Stowed,
+    Conflict,
+}
+
+fn is_ours(row: &MatchRow, local: &NodeLife, epoch: u64) -> bool {
+    row.status.is_live() && row.configuration.epoch >= epoch && row.configuration.owner == *local
+}
+
+/// Judges a row that is not ours. The match had this `epoch` here before the row was read, and this `footing` afterwards.
+fn judge(row: Option<&MatchRow>, local: &NodeLife, epoch: u64, footing: Option<Footing>) -> Verdict {
+    let Some(footing) = footing.filter(|footing| footing.epoch == epoch) else {
+        return Verdict::OwnChange;
+    };
+    let Some(row) = row.filter(|row| row.status != MatchStatus::Lost) else {
+        return Verdict::Conflict;
+    };
+    let Configuration {
+        epoch: stored, owner, ..
+    } = &row.configuration;
+    let is_own_end = footing.is_over && !row.status.is_live() && (*stored, owner) == (epoch, local);
+    if (row.is_parked() || row.is_sleeping()) && *stored == epoch + 1 && !footing.is_changing {
+        Verdict::Stowed
+    } else if footing.is_changing || is_own_end {
+        Verdict::OwnChange
+    } else {
+        Verdict::Conflict
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_a_node_has_done_itself_to_a_match_is_no_conflict() {
+        use MatchStatus::{Ended, Lost, Running};
+        use Verdict::{Conflict, OwnChange, Stowed};
+        let life = |name: &str, generation| NodeLife {
+            name: name.parse().unwrap(),
+            generation,
+        };
+        let (local, other, parked) = (life("a", 1), life("b", 1), life("a", 0));
+        let here = |epoch, is_changing, is_over| {
+            Some(Footing {
+                epoch,
+                is_changing,
+                is_over,
+            })
+        };
+        for (case, owner, epoch, status, footing, expected) in [
+            ("taken over", &other, 6, Running, here(5, false, false), Conflict),
+            ("moving", &other, 6, Running, here(5, true, false), OwnChange),
+            ("moved", &other, 6, Running, None, OwnChange),
+            ("moved and back", &other, 6, Running, here(7, false, false), OwnChange),
+            (
+                "moving, and ended there",
+                &other,
+                6,
+                Ended,
+                here(5, true, false),
+                OwnChange,
+            ),
+            ("given up while moving", &local, 5, Lost, here(5, true, false), Conflict),
+            ("ended here", &local, 5, Ended, here(5, false, true), OwnChange),
+            (
+                "ended by another owner",
+                &other,
+                6,
+                Ended,
+                here(5, false, true),
+                Conflict,
+            ),
+            (
+                "ended in the row alone",
+                &local,
+                5,
+                Ended,
+                here(5, false, false),
+                Conflict,
+            ),
+            ("parked", &parked, 6, Running, here(5, false, false), Stowed),
+        ] {
+            let mut row = MatchRow::of_tests();
+            (row.configuration.owner, row.configuration.epoch, row.status) = (owner.clone(), epoch, status);
+            assert!(!is_ours(&row, &local, 5), "{case}");
+            assert_eq!(judge(Some(&row), &local, 5, footing), expected, "{case}");
+        }
+        assert_eq!(judge(None, &local, 5, here(5, false, false)), Conflict);
     }
 }

@@ -70,8 +70,6 @@ pub struct Matches {
     pub(super) fence: Fence,
     capacity: Capacity,
     pub(super) under_way: UnderWay,
-    /// The matches that this node is handing over. Their rows name the next owner before this node hears of it.
-    pub(super) leaving: UnderWay,
     /// The zones of this node whose journals could not be replayed at the last try, with their epochs.
     pub(super) unrestorable: parking_lot::Mutex<std::collections::BTreeMap<rookery_protocol::MatchId, u64>>,
     /// The zones on demand that this node is making. They count towards their pattern's bound before the store has them.
@@ -114,7 +112,6 @@ impl Matches {
             logs: Logs::start(&context),
             capacity,
             under_way: UnderWay::default(),
-            leaving: UnderWay::default(),
             summoning: Default::default(),
             unrestorable: Default::default(),
             pinned: Pinned::default(),

@@ -183,7 +183,7 @@ async fn try_hand_over(
         ));
     }
 
-    let (paused, mark) = (Instant::now(), matches.leaving.mark(match_id));
+    let paused = Instant::now();
     let Some(frozen) = matches.executor.freeze(match_id).await else {
         return Err(Refusal::new(
             ErrorCode::Unavailable,
@@ -200,7 +200,6 @@ async fn try_hand_over(
         Outcome::Refused(refusal) => {
             matches.executor.thaw(match_id, epoch);
             // A third node may have taken over meanwhile.
-            drop(mark);
             matches.check_ownership(match_id);
             Err(refusal)
         }
@@ -212,10 +211,9 @@ async fn try_hand_over(
             };
             // The caller has waited long enough. The match must still be settled.
             let settling = Arc::clone(matches);
-            matches.context.spawn(async move {
-                settle(&settling, match_id, from).await;
-                drop(mark);
-            });
+            matches
+                .context
+                .spawn(async move { settle(&settling, match_id, from).await });
             Err(refusal)
         }
     }
@@ -227,9 +225,7 @@ async fn move_by_copy(
     next: NodeLife,
     cause: MoveCause,
 ) -> Result<(), Refusal> {
-    let mark = matches.leaving.mark(match_id);
     let moved = matches.executor.move_by_copy(match_id, next.clone(), cause).await;
-    drop(mark);
     let Some(pause) = moved else {
         // The other node may have taken over, and its announcement been lost.
         matches.check_ownership(match_id);

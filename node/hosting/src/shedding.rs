@@ -1,6 +1,6 @@
-//! Gives matches and backups of this node to others, to even them out. `admin::balance` decides how many go where; this chooses which.
+//! Gives matches and backups of this node to others, to even them out or to bring matches back to their regions. `admin::balance` decides how many go where; this chooses which.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -55,6 +55,33 @@ impl Matches {
             .filter(|match_id| !self.pinned.contains(match_id))
             .take(count)
             .collect();
+        self.move_all(chosen, to).await
+    }
+
+    /// The matches of this node that belong in other regions and may be moved there, by region.
+    pub fn abroad(&self) -> BTreeMap<String, Vec<MatchId>> {
+        let fits = |listing: &Listing| listing.far_home.is_some() && (listing.is_capturable || listing.is_saved);
+        let mut by_region: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for match_id in self.executor.ids(None, usize::MAX, fits) {
+            let home = self.executor.listing_of(match_id).and_then(|listing| listing.far_home);
+            if let Some(home) = home.filter(|_| !self.pinned.contains(&match_id)) {
+                by_region.entry(home.to_string()).or_default().push(match_id);
+            }
+        }
+        by_region
+    }
+
+    /// Moves up to so many matches to a node of the region in which they belong. Returns how many moved.
+    pub async fn send_home(self: &Arc<Self>, to: &NodeName, count: usize) -> u64 {
+        let region = self.member.region_of(to);
+        let mut chosen = region
+            .and_then(|region| self.abroad().remove(&region))
+            .unwrap_or_default();
+        chosen.truncate(count);
+        self.move_all(chosen, to).await
+    }
+
+    async fn move_all(self: &Arc<Self>, chosen: Vec<MatchId>, to: &NodeName) -> u64 {
         let moves = stream::iter(chosen)
             .map(|match_id| hand_over(Arc::clone(self), match_id, to.clone(), MoveCause::Rebalance));
         let answers: Vec<PeerAnswer> = moves.buffer_unordered(MOVED_AT_ONCE).collect().await;

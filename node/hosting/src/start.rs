@@ -392,6 +392,9 @@ impl Matches {
             image_bytes_per_s: rules.image_rate.bytes() / MATCHES_PER_IMAGE_RATE,
             store_distance_ms: self.context.store().distance().as_millis() as u64,
             kin: self.kin_of(row),
+            far_home: start_record::home_of(row)
+                .filter(|home| self.member.region() != Some(home.as_str()))
+                .map(Into::into),
         }
     }
 

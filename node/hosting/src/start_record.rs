@@ -7,6 +7,9 @@ use rookery_runtime::matches::part::{Invitee, StartRecord, seed_of};
 use rookery_runtime::wasm::{Durability, Limits, Manifest};
 use rookery_store::{self as store, Configuration, MatchRow, NewMatch};
 
+/// The field that names a match's region among its limits.
+const HOME: &str = "region";
+
 /// The limits for a match that is created now, as text for its row. The match keeps them for its whole life.
 pub fn limits_text(config: &Config) -> String {
     serde_json::to_string(&limits(config)).expect("limits are plain numbers")
@@ -15,6 +18,22 @@ pub fn limits_text(config: &Config) -> String {
 /// The limits of a match with a password, as text for its row: `[limits, hash]`.
 pub(crate) fn locked_limits_text(limits: &str, hash: &str) -> String {
     format!("[{limits},{}]", serde_json::Value::from(hash))
+}
+
+/// Adds the region in which a match is created to the text of its limits. Older releases pass over that field, and keep it.
+pub(crate) fn homed_limits_text(limits: &str, region: &str) -> String {
+    let mut fields: serde_json::Value = serde_json::from_str(limits).expect("this node has written the text");
+    fields[HOME] = region.into();
+    fields.to_string()
+}
+
+/// The region in which a match belongs. A zone has none, nor has a match whose first node had none.
+pub(crate) fn home_of(row: &MatchRow) -> Option<String> {
+    if !row.limits.contains(HOME) {
+        return None;
+    }
+    let limits: serde_json::Value = serde_json::from_str(&row.limits).ok()?;
+    Some(limits.get(0).unwrap_or(&limits)[HOME].as_str()?.to_owned())
 }
 
 /// The limits and the hash of a match with a password.

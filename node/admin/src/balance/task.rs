@@ -72,6 +72,7 @@ impl Balancer {
                         matches,
                         backups,
                         sessions,
+                        ..
                     } => tracing::info!(matches, backups, sessions, "the nodes are evened out"),
                 }
             }
@@ -81,10 +82,33 @@ impl Balancer {
     /// Carries out one round at once, however little the nodes differ.
     ///
     /// # Errors
-    /// `unavailable`, with the node or the store that it waits for.
+    /// `unavailable`, with the node or the store that it waits for, or if matches that could return to their regions did not.
     pub async fn round(&self) -> Result<Rebalanced, Refusal> {
         let survey = self.survey(&self.settled_members()?).await?;
-        Ok(self.order(round_now(&survey)).await)
+        let done = self.order(round_now(&survey)).await;
+        let abroad = |survey: &Survey| {
+            survey
+                .values()
+                .flat_map(|held| &held.abroad)
+                .map(|(_, count)| count)
+                .sum::<u64>()
+        };
+        if abroad(&survey) == 0 {
+            return Ok(done);
+        }
+        let after = self.survey(&self.settled_members()?).await?;
+        let is_homeward = |orders: &Vec<Shed>| orders.iter().any(|order| matches!(order, Shed::Abroad { .. }));
+        let stuck = round_now(&after).into_iter().find(|(_, orders)| is_homeward(orders));
+        match stuck.filter(|_| done == Rebalanced::default()) {
+            Some((node, _)) => Err(Refusal::new(
+                ErrorCode::Unavailable,
+                format!("node {node} has not moved its matches of other regions back there; its log says why"),
+            )),
+            None => Ok(Rebalanced {
+                abroad: abroad(&after),
+                ..done
+            }),
+        }
     }
 
     /// The ready members, unless one is coming or going.
@@ -134,6 +158,7 @@ impl Balancer {
                     matches,
                     backups,
                     sessions,
+                    abroad: 0,
                 };
             }
         }
@@ -151,6 +176,12 @@ impl Balancer {
             backups: matches.executor().backups().into_iter().collect(),
             zone: zone_fact(config.node.zone.as_deref()),
             region: self.hub.member().region().map(str::to_owned),
+            abroad: Vec::from_iter(
+                matches
+                    .abroad()
+                    .into_iter()
+                    .map(|(region, ids)| (region, ids.len() as u64)),
+            ),
             has_room: matches.capacity().has_room(owned),
             is_ready: self.hub.member().why_not_ready().is_none(),
             rebalances: config.cluster.rebalance,
@@ -163,6 +194,7 @@ impl Balancer {
         for order in orders {
             match order {
                 Shed::Matches { to, count } => matches += self.hub.matches().shed_matches(&to, count as usize).await,
+                Shed::Abroad { to, count } => matches += self.hub.matches().send_home(&to, count as usize).await,
                 Shed::Backups { from, to, count } => {
                     backups += self.hub.matches().shed_backups(&from, &to, count as usize)
                 }

@@ -44,6 +44,7 @@ impl World {
             .flat_map(|(node, orders)| orders.iter().map(move |order| (index(node), order)))
         {
             match order {
+                Shed::Abroad { .. } => unreachable!("these nodes have no regions"),
                 Shed::Matches { to, count } => {
                     let own = self.matches.iter_mut().filter(|pair| pair.0 == node);
                     own.take(*count as usize).for_each(|pair| *pair = (index(to), node));
@@ -153,4 +154,42 @@ fn nothing_moves_from_one_region_to_another() {
         Shed::Sessions { to: name(1), count: 20 },
     ];
     assert_eq!(round_now(&survey(20)), Plan::from([(name(0), orders.to_vec())]));
+}
+
+proptest! {
+    /// Each node is a region, whether it has room, and the regions in which its matches were created.
+    #[test]
+    fn matches_return_to_their_regions_where_those_have_room(
+        mut nodes in prop::collection::vec((0..3_u8, any::<bool>(), prop::collection::vec(0..4_u8, 0..100)), 1..7),
+    ) {
+        let open = BTreeSet::from_iter(nodes.iter().filter(|node| node.1).map(|node| node.0));
+        let mut balance = Balance::default();
+        for now_ms in (0..120_000).step_by(2_000) {
+            let holdings = |(region, has_room, homes): &(u8, bool, Vec<u8>)| {
+                let count = |home| (format!("{home}"), homes.iter().filter(|one| **one == home).count() as u64);
+                Holdings {
+                    matches: homes.len() as u64,
+                    region: Some(region.to_string()),
+                    abroad: (0..4).filter(|home| home != region).map(count).collect(),
+                    has_room: *has_room,
+                    ..Holdings::default()
+                }
+            };
+            let survey = nodes.iter().enumerate().map(|(no, node)| (name(no), holdings(node))).collect();
+            for (from, orders) in balance.step(now_ms, &survey) {
+                prop_assert!(now_ms >= UNEVEN_FOR_MS);
+                for order in orders {
+                    let Shed::Abroad { to, count } = order else { continue };
+                    let (region, has_room, _) = nodes[index(&to)];
+                    let leaving = nodes[index(&from)].2.extract_if(.., |home| *home == region);
+                    let moved = Vec::from_iter(leaving.take(count as usize));
+                    prop_assert!(has_room && moved.len() as u64 == count && count <= HOMEWARD_MAX);
+                    nodes[index(&to)].2.extend(moved);
+                }
+            }
+        }
+        for (region, _, homes) in &nodes {
+            prop_assert!(homes.iter().all(|home| home == region || !open.contains(home)));
+        }
+    }
 }

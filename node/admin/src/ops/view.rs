@@ -84,6 +84,9 @@ pub struct Rebalanced {
     pub backups: u64,
     /// Sessions that were asked to move.
     pub sessions: u64,
+    /// Matches that still run outside the region in which they were created.
+    #[serde(default)]
+    pub abroad: u64,
 }
 
 impl std::ops::AddAssign for Rebalanced {
@@ -91,6 +94,7 @@ impl std::ops::AddAssign for Rebalanced {
         self.matches += more.matches;
         self.backups += more.backups;
         self.sessions += more.sessions;
+        self.abroad = more.abroad;
     }
 }
 

@@ -220,6 +220,10 @@ pub(super) enum ControlCommand {
     Holds {
         reply: oneshot::Sender<bool>,
     },
+    /// Answer how the match stands on this thread, if it is here.
+    Footing {
+        reply: oneshot::Sender<Option<Footing>>,
+    },
     /// Answer when the new match has its first backup, or begins without one.
     AwaitBackup {
         reply: oneshot::Sender<()>,
@@ -407,4 +411,13 @@ pub enum TapeOrder {
     Drop,
     /// Begin again with a base, and hand that out.
     Restart,
+}
+
+/// How a match stands on its thread.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Footing {
+    pub epoch: u64,
+    /// It is being moved, upgraded or put to sleep. Whoever does that finds out what has become of its row.
+    pub is_changing: bool,
+    pub is_over: bool,
 }

@@ -54,6 +54,8 @@ pub struct Listing {
     pub backup: Option<NodeLife>,
     /// It should have a backup, and has none that answers.
     pub lacks_backup: bool,
+    /// The region in which it was created, if this node is in another.
+    pub far_home: Option<std::sync::Arc<str>>,
     /// See [`Room::backfill_seats`](crate::room::Room::backfill_seats).
     pub backfill_seats: Option<u32>,
 }

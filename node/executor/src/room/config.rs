@@ -88,6 +88,8 @@ pub struct RoomConfig {
     pub store_distance_ms: u64,
     /// Whose mail it takes although its manifest accepts only its namespace.
     pub kin: Kin,
+    /// The region in which the match was created, if this node is in another.
+    pub far_home: Option<Arc<str>>,
 }
 
 /// Whether a match gets a backup.
@@ -120,6 +122,7 @@ impl RoomConfig {
             save_every_ms: None,
             image_bytes_per_s: 1 << 20,
             reserve_ms: 30_000,
+            far_home: None,
             store_distance_ms: 0,
             kin: Kin::default(),
         }

@@ -89,7 +89,7 @@ impl Matches {
             if !row.is_sleeping() {
                 return Ok(row);
             }
-            if !self.wake_elsewhere(id).await? {
+            if !self.wake_elsewhere(id, crate::start_record::home_of(&row)).await? {
                 self.wake_here(id).await?;
             }
             let read = store.read_match(id).await.map_err(|error| unavailable(&error))?;
@@ -107,9 +107,9 @@ impl Matches {
     }
 
     /// Returns whether another node has woken the match.
-    async fn wake_elsewhere(&self, id: MatchId) -> Result<bool, Refusal> {
+    async fn wake_elsewhere(&self, id: MatchId, home: Option<String>) -> Result<bool, Refusal> {
         let (wakers, local) = (wakers(self), &self.context.local().name);
-        let region = match wakers.windows(2).any(|pair| pair[0].region != pair[1].region) {
+        let region = match home.is_none() && wakers.windows(2).any(|pair| pair[0].region != pair[1].region) {
             true => self
                 .context
                 .store()
@@ -119,7 +119,7 @@ impl Matches {
                 .pop(),
             false => None,
         };
-        let region = region.and_then(|sleeper| sleeper.region);
+        let region = home.or(region.and_then(|sleeper| sleeper.region));
         let Some(node) = taker_of(id, &region, &wakers).filter(|node| *node != local) else {
             return Ok(false);
         };

@@ -232,10 +232,10 @@ impl Matchmaker {
         let (tickets, players) = players.map(|(id, player)| ((id, player.team), player)).unzip();
         let regions = pool.regions_for(members().map(|(ticket, _)| ticket));
         Claim {
-            game_match: NewMatch {
+            game_match: self.matches.with_home(NewMatch {
                 owner: self.matches.place_in(&regions),
                 ..self.matches.formed_row(published, &invited)
-            },
+            }),
             tickets,
             players,
         }

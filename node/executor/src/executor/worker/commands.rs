@@ -319,6 +319,9 @@ impl Worker {
                 let _ = reply.send(());
             }
             ControlCommand::Holds { reply } => drop(reply.send(slot.is_some())),
+            ControlCommand::Footing { reply } => {
+                let _ = reply.send(slot.and_then(|slot| Some(self.rooms[slot].as_ref()?.footing())));
+            }
             ControlCommand::AwaitBackup { reply } => {
                 if let Some(slot) = slot {
                     self.await_backup(slot, reply);

@@ -16,6 +16,7 @@ use super::replica_state::Replicating;
 use super::tallies::TallyIndex;
 use super::writes::Writes;
 use crate::executor::callbacks::Callbacks;
+use crate::executor::command::Footing;
 use crate::executor::command::{RoomCommand, Step};
 use crate::executor::shard::{Listing, Shard};
 use crate::executor::waiting::Waiting;
@@ -102,6 +103,14 @@ impl Owned {
             is_leaving: false,
             away_until: None,
             tenancy: None,
+        }
+    }
+
+    pub(super) fn footing(&self) -> Footing {
+        Footing {
+            epoch: self.room.epoch(),
+            is_changing: self.frozen.is_some() || self.primary().is_some_and(Primary::is_moving),
+            is_over: self.room.match_end().is_some(),
         }
     }
 
@@ -253,6 +262,7 @@ impl Owned {
             backup: self.backup().cloned(),
             lacks_backup: self.room.config().backups == BackupRule::Impossible
                 || self.primary().is_some_and(|primary| primary.machine().is_degraded()),
+            far_home: self.room.config().far_home.clone(),
             backfill_seats,
         };
         let tenure = listing.tenure;
