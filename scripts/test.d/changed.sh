@@ -76,7 +76,7 @@ select_changed() {
             tests/launch/*) steps+=(scripts upgrade slow earlier world lives realm) changed+=(rookery-tests) ;;
             tests/world/lives/line.mjs) steps+=(realm) ;;&
             tests/world/lives*) steps+=(scripts lives) ;;
-            tests/world/realm*) steps+=(scripts realm) ;;
+            tests/world/realm* | tests/world/soak*) steps+=(scripts realm) ;;
             tests/world/* | scripts/tools/world) steps+=(shell scripts world lives realm) ;;
             tests/browser/*) steps+=(browser csharp godot) ;;
             fuzz/libfuzzer/* | scripts/fuzz) steps+=(fmt shell fuzz) ;;

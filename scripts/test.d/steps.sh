@@ -176,6 +176,9 @@ step_lives() {
 step_realm() {
     local given=(--binary "$bin/rookery" --logs "$logs/realm")
     counted node --test tests/world/realm/*.test.mjs || return
+    counted node --test tests/world/soak/*.test.mjs || return
+    short_without 'realm: six minutes in which nothing may grow' ||
+        counted scripts/chaos soak --minutes 6 --binary "$bin/rookery" --logs "$logs/soak" || return
     if short_without 'realm: most bots and faults, and the world that is not consistent'; then
         counted scripts/chaos realm --seed 1 --short "${given[@]}" && counted scripts/chaos realm --seed 2 --short --sleep "${given[@]}"
     else
