@@ -681,6 +681,7 @@ impl Worker {
         let owned = self.rooms.get_mut(slot)?.take()?;
         self.leased -= usize::from(owned.room.config().leased);
         self.by_id.remove(&owned.room.id());
+        self.tallies.left(owned.tally);
         self.free.push(slot);
         Some(owned)
     }

@@ -116,6 +116,7 @@ impl Worker {
         self.by_id.remove(&room.match_id);
         self.shard.waiting.write().remove(&room.match_id);
         self.tallies.kinds(room.tally, room.module).doubt();
+        self.tallies.left(room.tally);
         self.free.push(room.slot);
         self.leased -= usize::from(room.is_leased);
         self.away.insert(room.match_id, Away::Returning(VecDeque::new()));

@@ -15,11 +15,14 @@ use crate::room::Counts;
 /// The versions of a module whose kinds of inputs are remembered.
 const VERSIONS_MAX: usize = 8;
 
+/// With so many tallies, a new module takes the place of one that has no match here. Modders can make new names without end.
+const KEPT: usize = 64;
+
 /// The place of a module in [`Tallies`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct TallyIndex(usize);
 
-/// One for each module of which this thread has had a match, as the metrics have.
+/// One for each module of which this thread has a match, and for some of which it has had one.
 #[derive(Default)]
 pub(super) struct Tallies {
     by_module: HashMap<String, TallyIndex>,
@@ -32,12 +35,15 @@ struct Tally {
     metrics: ModuleMetrics,
     event_seconds: LocalHistogram,
     tick_late_seconds: LocalHistogram,
+    /// The module's matches on this thread.
+    matches: usize,
     /// Events since the last publication.
     events: u64,
     kinds: Vec<(Digest, QuietKinds)>,
 }
 
 impl Tallies {
+    /// Counts a match that comes to this thread. The index is valid until the match has [`left`](Self::left).
     pub(super) fn of(&mut self, module: &str, metrics: ModuleMetrics) -> TallyIndex {
         if let Some(index) = self.by_module.get(module) {
             // The module may have been removed and published again, with new series.
@@ -45,18 +51,34 @@ impl Tallies {
             (tally.event_seconds, tally.tick_late_seconds) =
                 (metrics.event_seconds.local(), metrics.tick_late_seconds.local());
             tally.metrics = metrics;
+            tally.matches += 1;
             return *index;
         }
-        let index = TallyIndex(self.tallies.len());
-        self.tallies.push(Tally {
+        let tally = Tally {
             event_seconds: metrics.event_seconds.local(),
             tick_late_seconds: metrics.tick_late_seconds.local(),
             metrics,
+            matches: 1,
             events: 0,
             kinds: Vec::new(),
-        });
+        };
+        let is_unused = |tally: &Tally| tally.matches == 0 && tally.events == 0;
+        let unused = (self.tallies.len() >= KEPT).then(|| self.tallies.iter().position(is_unused));
+        let index = TallyIndex(unused.flatten().unwrap_or(self.tallies.len()));
+        match self.tallies.get_mut(index.0) {
+            Some(unused) => {
+                *unused = tally;
+                self.by_module.retain(|_, other| *other != index);
+            }
+            None => self.tallies.push(tally),
+        }
         self.by_module.insert(module.to_owned(), index);
         index
+    }
+
+    /// Counts a match that has ended, or has gone to another thread.
+    pub(super) fn left(&mut self, index: TallyIndex) {
+        self.tallies[index.0].matches -= 1;
     }
 
     pub(super) fn metrics(&self, index: TallyIndex) -> &ModuleMetrics {
@@ -128,5 +150,37 @@ impl Tallies {
             tally.tick_late_seconds.flush();
             tally.metrics.events.inc_by(std::mem::take(&mut tally.events));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rookery_base::metrics::Metrics;
+
+    use super::*;
+
+    #[test]
+    fn modules_that_come_and_go_take_bounded_room_and_lose_no_count() {
+        let (metrics, mut tallies) = (Metrics::new(), Tallies::default());
+        let one_event = Counts {
+            events: 1,
+            ..Counts::default()
+        };
+        let staying = tallies.of("duel", metrics.module("duel"));
+        let second = tallies.of("duel", metrics.module("duel"));
+        tallies.left(second);
+        for number in 0..1_000 {
+            let name = format!("ana.mod-{number}");
+            let passing = tallies.of(&name, metrics.module(&name));
+            assert_ne!(passing, staying);
+            tallies.count(passing, &one_event, Duration::ZERO);
+            tallies.left(passing);
+            if number % 10 == 9 {
+                tallies.publish();
+            }
+        }
+        assert_eq!((tallies.tallies.len(), tallies.by_module.len()), (KEPT, KEPT));
+        assert_eq!(metrics.module("ana.mod-0").events.get(), 1_000);
+        assert_eq!(tallies.of("duel", metrics.module("duel")), staying);
     }
 }
