@@ -14,13 +14,23 @@ use rookery_protocol::trouble::{ModuleTrouble, Occurrence, Trouble};
 const MATCH_PLACES_MAX: usize = 8;
 const MODULE_PLACES_MAX: usize = 128;
 
+/// The modules that have counts, as many as `limits.modules` allows by default. Removed modules would otherwise stay for good.
+const MODULES_MAX: usize = 1_000;
+
 const EXAMPLE_BYTES_MAX: usize = 1_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
     by_match: BTreeMap<MatchId, Vec<Trouble>>,
+    by_module: BTreeMap<String, Sums>,
+    last_us: u64,
+}
+
+/// The counts of one module.
+#[derive(Debug, Default)]
+struct Sums {
     /// Each with the match that has had it last.
-    by_module: BTreeMap<String, Vec<(MatchId, Trouble)>>,
+    counts: Vec<(MatchId, Trouble)>,
     last_us: u64,
 }
 
@@ -53,7 +63,13 @@ impl Ledger {
         let digits = entry.count.checked_ilog10();
         entry.count += occurrence.count;
 
-        let sums = self.by_module.entry(module.into()).or_default();
+        if self.by_module.len() >= MODULES_MAX && !self.by_module.contains_key(module) {
+            let calmest_us = self.by_module.values().map(|sums| sums.last_us).min();
+            self.by_module.retain(|_, sums| Some(sums.last_us) != calmest_us);
+        }
+        let of_module = self.by_module.entry(module.into()).or_default();
+        of_module.last_us = self.last_us;
+        let sums = &mut of_module.counts;
         let index = index_for(&mut new, sums.iter().map(|(_, sum)| sum), MODULE_PLACES_MAX);
         if index == sums.len() {
             sums.push((match_id, new));
@@ -77,8 +93,8 @@ impl Ledger {
     }
 
     pub(super) fn of_modules(&self) -> Vec<ModuleTrouble> {
-        let all = self.by_module.iter().flat_map(|(module, counts)| {
-            counts.iter().map(|(match_id, trouble)| ModuleTrouble {
+        let all = self.by_module.iter().flat_map(|(module, sums)| {
+            sums.counts.iter().map(|(match_id, trouble)| ModuleTrouble {
                 module: module.clone(),
                 match_id: *match_id,
                 trouble: trouble.clone(),
@@ -127,6 +143,27 @@ mod tests {
     use rookery_protocol::trouble::TroubleKind;
 
     use super::*;
+
+    #[test]
+    fn the_module_whose_trouble_is_oldest_makes_room_for_a_new_one() {
+        let (mut ledger, id) = (Ledger::default(), MatchId::from_u128(1));
+        let occurrence = Occurrence {
+            kind: TroubleKind::Exception,
+            place: None,
+            example: String::new(),
+            count: 1,
+        };
+        for number in 0..MODULES_MAX + 10 {
+            for module in ["game", &format!("preview-{number}")] {
+                ledger.count((id, module), &occurrence, false, 0);
+            }
+        }
+        let all = ledger.of_modules();
+        let count_of = |module: &str| all.iter().find(|it| it.module == module).map(|it| it.trouble.count);
+        assert_eq!(all.len(), MODULES_MAX);
+        assert_eq!(count_of("game"), Some(MODULES_MAX as u64 + 10));
+        assert_eq!((count_of("preview-10"), count_of("preview-11")), (None, Some(1)));
+    }
 
     #[test]
     fn every_occurrence_is_counted_once_in_bounded_room() {
