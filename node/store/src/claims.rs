@@ -25,6 +25,18 @@ pub(super) const LOCK_PLAYER: Sql = Sql::both("update players set name = name wh
 
 pub(super) const PASSWORDS_OF: Sql = Sql::both("select key from credentials where player = $1 and kind = 'password'");
 
+/// Counts the deadlocks of a write that locks a player and then adds a credential. A group of sign-ins does both in the other order.
+#[derive(Default)]
+pub(super) struct Deadlocks(u32);
+
+impl Deadlocks {
+    /// Whether the write is to be repeated after this error.
+    pub(super) fn allow_repeat(&mut self, error: &StoreError) -> bool {
+        self.0 += 1;
+        matches!(error, StoreError::Collision { .. }) && self.0 <= 2
+    }
+}
+
 #[boxed]
 impl Store {
     /// Gives a player their first password credential, and its name. May be repeated.
@@ -35,34 +47,40 @@ impl Store {
         name: &str,
         credential: &NewCredential,
     ) -> Result<AccountClaim, StoreError> {
-        self.write("open_account", async |transaction| {
-            if transaction
-                .row(&LOCK_PLAYER, args![player.to_string()])
-                .await?
-                .is_none()
-            {
-                return Ok(AccountClaim::UnknownPlayer);
+        let mut deadlocks = Deadlocks::default();
+        loop {
+            let writing = self.write("open_account", async |transaction| {
+                if transaction
+                    .row(&LOCK_PLAYER, args![player.to_string()])
+                    .await?
+                    .is_none()
+                {
+                    return Ok(AccountClaim::UnknownPlayer);
+                }
+                if let Some(row) = transaction.row(&PASSWORDS_OF, args![player.to_string()]).await? {
+                    let is_repeat = row.get::<String>("key")? == credential.key;
+                    return Ok(if is_repeat {
+                        AccountClaim::Done
+                    } else {
+                        AccountClaim::HasPassword
+                    });
+                }
+                let row = json!([[credential.kind.as_str(), credential.key, player, credential.secret]]);
+                if transaction
+                    .row(&INSERT_CREDENTIALS, args![row.to_string()])
+                    .await?
+                    .is_none()
+                {
+                    return Ok(AccountClaim::NameTaken);
+                }
+                let row = json!([[player, name]]);
+                transaction.rows(&RENAME_PLAYERS, args![row.to_string()]).await?;
+                Ok(AccountClaim::Done)
+            });
+            match writing.await {
+                Err(error) if deadlocks.allow_repeat(&error) => {}
+                outcome => return outcome,
             }
-            if let Some(row) = transaction.row(&PASSWORDS_OF, args![player.to_string()]).await? {
-                let is_repeat = row.get::<String>("key")? == credential.key;
-                return Ok(if is_repeat {
-                    AccountClaim::Done
-                } else {
-                    AccountClaim::HasPassword
-                });
-            }
-            let row = json!([[credential.kind.as_str(), credential.key, player, credential.secret]]);
-            if transaction
-                .row(&INSERT_CREDENTIALS, args![row.to_string()])
-                .await?
-                .is_none()
-            {
-                return Ok(AccountClaim::NameTaken);
-            }
-            let row = json!([[player, name]]);
-            transaction.rows(&RENAME_PLAYERS, args![row.to_string()]).await?;
-            Ok(AccountClaim::Done)
-        })
-        .await
+        }
     }
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::basis::Basis;
-use super::claims::LOCK_PLAYER;
+use super::claims::{Deadlocks, LOCK_PLAYER};
 use super::players::{CredentialKind, INSERT_CREDENTIALS};
 use super::sql::{Row, Sql, Transaction, args};
 use super::{Store, StoreError};
@@ -140,18 +140,24 @@ impl Store {
         key: &str,
         basis: Option<Basis<'_>>,
     ) -> Result<Linking, StoreError> {
-        self.write("link_credential", async |transaction| {
-            let Some(held) = lock_credentials(transaction, player, basis).await? else {
-                return Ok(Linking::UnknownPlayer);
-            };
-            if let Some(outcome) = without_writing(&held, kind, key) {
-                return Ok(outcome);
+        let mut deadlocks = Deadlocks::default();
+        loop {
+            let writing = self.write("link_credential", async |transaction| {
+                let Some(held) = lock_credentials(transaction, player, basis).await? else {
+                    return Ok(Linking::UnknownPlayer);
+                };
+                if let Some(outcome) = without_writing(&held, kind, key) {
+                    return Ok(outcome);
+                }
+                let row = json!([[kind.as_str(), key, player, null]]).to_string();
+                let inserted = transaction.row(&INSERT_CREDENTIALS, args![row]).await?;
+                Ok(inserted.map_or(Linking::Taken, |_| Linking::Done))
+            });
+            match writing.await {
+                Err(error) if deadlocks.allow_repeat(&error) => {}
+                outcome => return outcome,
             }
-            let row = json!([[kind.as_str(), key, player, null]]).to_string();
-            let inserted = transaction.row(&INSERT_CREDENTIALS, args![row]).await?;
-            Ok(inserted.map_or(Linking::Taken, |_| Linking::Done))
-        })
-        .await
+        }
     }
 
     /// Removes credentials of a player, and makes the provider's tokens due for revocation. May be repeated.
