@@ -30,6 +30,7 @@ mod cluster {
     mod leaving;
     mod lives;
     mod load_game;
+    mod lost_accounts;
     mod metrics;
     mod one_database;
     mod open_files;

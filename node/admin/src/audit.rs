@@ -83,6 +83,8 @@ impl Audit {
 
     /// Writes or completes an entry. When it returns, the entry is in the database or in the node's log.
     pub(crate) async fn write(&self, row: &AuditRow) {
+        // An entry is completed after its request has written.
+        self.store.note_notable_write();
         let (done, written) = oneshot::channel();
         match self.writes.try_send((row.clone(), done)) {
             Ok(()) => self.metrics.audit_waiting.inc(),

@@ -8,9 +8,11 @@ mod export;
 pub mod http;
 pub mod upkeep;
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use rookery_auth::{Accounts, REFRESH_LIFETIME};
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::peers::Peers;
@@ -33,6 +35,8 @@ pub struct Players {
     context: Arc<NodeContext>,
     peers: Peers,
     accounts: Arc<Accounts>,
+    /// The newest first, each with the time of its change.
+    mutes: Mutex<VecDeque<(PlayerId, Sanction, u64)>>,
 }
 
 impl Players {
@@ -42,6 +46,7 @@ impl Players {
             context,
             peers,
             accounts,
+            mutes: Mutex::default(),
         })
     }
 
@@ -89,7 +94,10 @@ impl Players {
                     .await;
                 self.settle_ban(player).await;
             }
-            SanctionKind::Mute => self.context.metrics().mutes.inc(),
+            SanctionKind::Mute => {
+                self.context.metrics().mutes.inc();
+                self.remember_mute(player, sanction.clone(), changed_ms);
+            }
         }
         Ok(changed_ms)
     }
@@ -103,6 +111,13 @@ impl Players {
             self.announce(player, changed_ms, Access::Banned { reason, until_ms })
                 .await;
             self.settle_ban(player).await;
+        } else if let Some(changed_ms) = lifted {
+            let over = Sanction {
+                reason: String::new(),
+                author: "unknown".into(),
+                until_ms: Some(0),
+            };
+            self.remember_mute(player, over, changed_ms);
         }
         Ok(())
     }
@@ -152,6 +167,7 @@ impl Players {
             changed_ms,
             access,
         };
+        self.store().note_notable_write();
         self.ask_all(PeerRequest::Access(change)).await;
     }
 

@@ -7,6 +7,7 @@ mod admission;
 mod changing;
 mod claim;
 mod device;
+mod doubting;
 mod gates;
 mod guessing;
 mod linking;

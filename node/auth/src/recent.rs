@@ -1,6 +1,6 @@
 //! The accounts and tokens that this node has issued of late, in memory. They are needed only if the database loses writes.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::{Duration, Instant};
 
 use rookery_protocol::PlayerId;
@@ -18,7 +18,10 @@ const RECENT_FOR: Duration = Duration::from_secs(30 * 60);
 #[derive(Default)]
 pub(crate) struct Recent {
     pub(crate) issues: VecDeque<Issue>,
-    pub(crate) doubted: HashMap<PlayerId, String>,
+    /// The names of the players, by their id and their family of tokens.
+    pub(crate) doubted: HashMap<(PlayerId, Option<String>), String>,
+    /// The players whose passwords were changed since their open sessions were last doubted.
+    pub(crate) changed: HashSet<PlayerId>,
 }
 
 #[derive(Clone)]

@@ -4,16 +4,20 @@
 //! all with the database. If nothing is missing, it goes on. Otherwise it asks which primaries they reach, records the loss, writes the
 //! rows of its matches again, and waits until the others have written theirs. So nobody acts on a row that is about to be corrected.
 //!
-//! Counters are also in gossip, for a node that dies with the primary. A loss goes unnoticed if every node that knew of it dies.
+//! Counters are also in gossip, for a node that dies with the primary, and are sent at once after a sign-out or an operator's request. The
+//! others remember them (`heard`). A loss goes unnoticed if every node that knew of it dies.
 
 mod choice;
+mod heard;
 mod hosts;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rookery_base::beat;
+use rookery_base::clock::boot_ms;
 use rookery_boxed::boxed;
 use rookery_gossip::Member;
 use rookery_protocol::peer::lineage::Position;
@@ -23,6 +27,7 @@ use rookery_store::{Gate, Passage, Sight, StoreError};
 use tokio::time::{Instant, sleep, timeout};
 
 use self::choice::{Choice, Verdict};
+use self::heard::Heard;
 use crate::context::NodeContext;
 use crate::facts::{POSITION, position_of};
 use crate::member::{life_of, may_answer};
@@ -37,6 +42,9 @@ const INSPECT_EVERY: Duration = Duration::from_secs(8);
 
 /// The least time between two inspections, and between two questions to the others.
 const PAUSE: Duration = Duration::from_millis(100);
+
+/// The least time between two rounds in which a node tells the others of its position.
+const TELL_GAP: Duration = Duration::from_millis(20);
 
 /// How long another node may take to answer, and how much longer to inspect its database first.
 const ANSWER_WITHIN: Duration = Duration::from_millis(750);
@@ -63,6 +71,7 @@ pub struct Lineage {
     has: Has,
     /// See [`Position::mended_ms`].
     mended_ms: AtomicU64,
+    heard: Mutex<Heard>,
 }
 
 #[boxed]
@@ -76,6 +85,7 @@ impl Lineage {
             peers,
             has,
             mended_ms,
+            heard: Mutex::default(),
         })
     }
 
@@ -86,6 +96,7 @@ impl Lineage {
         };
         gate.enroll(self.context.local().name.as_str(), self.context.local().generation);
         self.context.spawn(Arc::clone(&self).keep_stating());
+        self.context.spawn(Arc::clone(&self).keep_telling());
         for host in self.context.store().host_watches() {
             self.context
                 .spawn(hosts::keep_watching(self.context.store().clone(), host));
@@ -98,6 +109,7 @@ impl Lineage {
                 Ok(true) if gate.passage() == Passage::Open && forgot.elapsed() >= INSPECT_EVERY => {
                     forgot = Instant::now();
                     self.context.store().forget_held(&self.has);
+                    self.heard.lock().forget_old(boot_ms());
                 }
                 Ok(true) => {}
                 Err(error) if error.is_unavailable() || pause > PAUSE => {
@@ -122,6 +134,13 @@ impl Lineage {
             if gate.passage() == Passage::Open && settled.is_ok() {
                 let _ = timeout(INSPECT_EVERY, gate.rung()).await;
             }
+        }
+    }
+
+    /// Remembers the position with which another node has asked.
+    pub fn hear(&self, life: NodeLife, position: &Position) {
+        if position.origin == self.position().origin {
+            self.heard.lock().note(boot_ms(), life, position);
         }
     }
 
@@ -153,6 +172,7 @@ impl Lineage {
     async fn settle(self: &Arc<Self>, gate: &Gate, choice: &mut Choice) -> Result<bool, StoreError> {
         let (store, mut doubts) = (self.context.store(), gate.doubts());
         let (mut known, was) = (self.stated(|_| true), gate.passage());
+        known.extend(self.heard.lock().beyond(&known));
         if was != Passage::Open {
             known.extend(self.ask(false).await);
         }
@@ -285,12 +305,27 @@ impl Lineage {
             if own != stated || members.has_changed().unwrap_or(false) {
                 members.mark_unchanged();
                 others = self.stated(|member| may_answer(member.state));
+                let (mut heard, now_ms) = (self.heard.lock(), boot_ms());
+                for (life, position) in &others {
+                    heard.note(now_ms, life.clone(), position);
+                }
             }
             if others.iter().any(|(_, other)| differ(&own, other)) {
                 store.gate().inspect(|gate| gate.ring());
             }
             stated = own;
             beat::within(STATE_EVERY).await;
+        }
+    }
+
+    /// A question carries the position of its asker, and takes milliseconds where gossip takes seconds.
+    async fn keep_telling(self: Arc<Self>) {
+        loop {
+            self.context.store().notable_write().await;
+            // A node that does not answer must not keep the next write from the others.
+            let this = Arc::clone(&self);
+            self.context.spawn(async move { drop(this.ask(false).await) });
+            sleep(TELL_GAP).await;
         }
     }
 

@@ -160,6 +160,11 @@ impl Inbound for PeerHandler {
     fn request(&self, from: Peer, bytes: Bytes) -> BoxFuture<'static, Bytes> {
         match peer::decode::<PeerRequest>(&bytes) {
             Ok(request) => {
+                if let PeerRequest::Position { asker, .. } = &request
+                    && let (Some(node), Some(life)) = (self.node.get(), life_of(&from))
+                {
+                    node.lineage.hear(life, asker);
+                }
                 let answer = self.answer(request);
                 Box::pin(async move { peer::encode(&answer.await) })
             }

@@ -148,7 +148,7 @@ pub use self::relations::{
 };
 pub use self::renames::{Rename, RenameLimit, RenameOutcome, Renamed};
 pub use self::reset_codes::{CodeAdded, NewResetCode};
-pub use self::rewrites::KnownSignIn;
+pub use self::rewrites::{KnownSignIn, LostSignIn};
 pub use self::roll::{PairCount, Renewed, Report, RollRow};
 pub use self::roster::{PlayerRow, Roster};
 pub use self::samples::{SAMPLES_KEPT_MS, SampleRow};

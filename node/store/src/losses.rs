@@ -141,6 +141,7 @@ impl Store {
             renewal: Mutex::new((0, None, boot_ms())),
             held: Mutex::new(Held::new(records_for)),
             last_seen: Mutex::default(),
+            notable: tokio::sync::Notify::new(),
         });
         self.inspect(&[]).await.map(drop)
     }
@@ -253,6 +254,30 @@ impl Store {
         sight.losses = row.unsigned_opt("losses")?.unwrap_or(0);
         *enrolled.last_seen.lock() = (sight.primary, spans);
         Ok(Some(sight))
+    }
+
+    /// Whether what the database lacks now is really gone. It is not while a dump is being restored, or a loss waits to be mended.
+    pub async fn is_whole(&self) -> Result<bool, StoreError> {
+        if self.inner.enrolled.get().is_none() {
+            return Ok(true);
+        }
+        let sight = self.inspect(&[]).await?;
+        Ok(sight.is_some_and(|sight| sight.lacks.is_none() && !sight.is_foreign))
+    }
+
+    /// Has the other nodes told of this node's position at once, so that they notice if its last write is lost together with it.
+    pub fn note_notable_write(&self) {
+        if let Some(enrolled) = self.inner.enrolled.get() {
+            enrolled.notable.notify_one();
+        }
+    }
+
+    /// Waits for [`Store::note_notable_write`].
+    pub async fn notable_write(&self) {
+        match self.inner.enrolled.get() {
+            Some(enrolled) => enrolled.notable.notified().await,
+            None => std::future::pending().await,
+        }
     }
 
     /// Records that this span is gone, as a new loss or as a part of the last one, and returns when that was found. Then it raises the

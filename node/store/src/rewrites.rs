@@ -16,8 +16,8 @@ use super::inboxes::{self, Inbox};
 use super::personal::ErasureCause;
 use super::personal::marks::in_list;
 use super::players::{INSERT_PLAYERS, NewCredential, NewFamily, Player};
-use super::sanctions::{KEEP_TOKENS, NEVER_MS};
-use super::sql::{Arg, Sql, Transaction, args};
+use super::sanctions::{KEEP_TOKENS, NEVER_MS, Sanction};
+use super::sql::{Arg, Row, Sql, Transaction, args};
 use super::tombstones::Excluded;
 use super::{Passage, Store, StoreError};
 
@@ -31,6 +31,18 @@ pub struct KnownSignIn {
     /// The credential with which the account was opened.
     pub credential: Option<NewCredential>,
     pub family: Option<NewFamily>,
+}
+
+/// The sign-in of a session whose account or row the database lacks.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LostSignIn {
+    pub player: PlayerId,
+    /// None for a player of another issuer.
+    pub family: Option<String>,
+    pub has_account: bool,
+    pub has_credential: bool,
+    /// When the password was last changed or reset, other than by this sign-in.
+    pub password_changed_ms: Option<u64>,
 }
 
 /// A statement that reads the JSON array $1 as the table `r` with the column `value`.
@@ -63,11 +75,23 @@ const REVOCATIONS: Sql = over_rows!(
     "where true on conflict do nothing"
 );
 
+/// Each row `[player, family]`.
+const LOST: Sql = over_rows!(
+    "select r.value ->> 0 as player, r.value ->> 1 as family,
+         (select count(*) from players where id = r.value ->> 0) as accounts,
+         (select count(*) from credentials where player = r.value ->> 0) as credentials,
+         (select max(at) from password_events where player = r.value ->> 0 and event in ('changed', 'reset')
+              and coalesce(sign_in, '') <> r.value ->> 1) as changed_at",
+    "where ((select id from players where id = r.value ->> 0) is null
+         or r.value ->> 1 is not null and (select family from refresh_tokens where family = r.value ->> 1) is null
+             and (select family from revocations where family = r.value ->> 1) is null)
+     and (select player from erased_players where player = r.value ->> 0) is null"
+);
+
 const END_FAMILIES: Sql = in_list!("delete from refresh_tokens where family");
 
-/// Nodes are not told who has imposed a ban.
-const BAN: Sql = Sql::both(
-    "insert into sanctions (player, kind, reason, author, until, at, changed_at) values ($1, 'ban', $2, 'unknown', $3, $4, $4)
+const SANCTION: Sql = Sql::both(
+    "insert into sanctions (player, kind, reason, author, until, at, changed_at) values ($1, $5, $2, $6, $3, $4, $4)
      on conflict (player, kind) do update set reason = excluded.reason, author = excluded.author, until = excluded.until,
          at = excluded.at, changed_at = excluded.changed_at
      where sanctions.changed_at < excluded.changed_at",
@@ -96,6 +120,21 @@ impl Store {
 
     fn rewritten_by(&self) -> Option<Instant> {
         Some((*self.inner.lost_at.lock())? + REWRITTEN_WITHIN).filter(|by| *by > Instant::now())
+    }
+
+    /// Those of these players and families of tokens that the database lacks, although they were neither erased nor revoked.
+    pub async fn lost_sign_ins(&self, shown: &[(PlayerId, Option<String>)]) -> Result<Vec<LostSignIn>, StoreError> {
+        let lost = |row: &Row| {
+            Ok(LostSignIn {
+                player: row.parse("player")?,
+                family: row.get("family")?,
+                has_account: row.unsigned("accounts")? > 0,
+                has_credential: row.unsigned("credentials")? > 0,
+                password_changed_ms: row.unsigned_opt("changed_at")?,
+            })
+        };
+        let rows = self.read("read_player", &LOST, vec![Arg::list(shown)]).await?;
+        rows.iter().map(lost).collect()
     }
 
     /// Writes the accounts and sign-ins that are missing, unless they were erased or revoked. Returns how many there were.
@@ -143,8 +182,16 @@ impl Store {
         let writing = self.write("sanction", async |transaction| {
             transaction.row(&LOCK_PLAYER, args![id.as_str()]).await?;
             let is_erased = Excluded::erased(transaction, vec![id.clone()]).await?.has(&id);
-            let ban = args![id.as_str(), reason.as_str(), *until_ms, change.changed_ms];
-            if is_erased || transaction.change(&BAN, ban).await? == 0 {
+            // Nodes are not told who has imposed a ban.
+            let ban = args![
+                id.as_str(),
+                reason.as_str(),
+                *until_ms,
+                change.changed_ms,
+                "ban",
+                "unknown"
+            ];
+            if is_erased || transaction.change(&SANCTION, ban).await? == 0 {
                 return Ok(false);
             }
             let ends_ms = until_ms.unwrap_or(NEVER_MS).max(change.changed_ms);
@@ -156,6 +203,18 @@ impl Store {
         let was_missing = writing.await?;
         self.settle_ban(change.player).await?;
         Ok(was_missing)
+    }
+
+    /// Writes a mute or its lifting, and returns whether it was missing.
+    pub async fn rewrite_mute(&self, player: PlayerId, mute: &Sanction, changed_ms: u64) -> Result<bool, StoreError> {
+        let (id, reason, author) = (player.to_string(), mute.reason.as_str(), mute.author.as_str());
+        self.write("sanction", async |transaction| {
+            transaction.row(&LOCK_PLAYER, args![id.as_str()]).await?;
+            let is_erased = Excluded::erased(transaction, vec![id.clone()]).await?.has(&id);
+            let row = args![id.as_str(), reason, mute.until_ms, changed_ms, "mute", author];
+            Ok(!is_erased && transaction.change(&SANCTION, row).await? > 0)
+        })
+        .await
     }
 
     /// Makes the next lines of these channels get numbers above the given ones.

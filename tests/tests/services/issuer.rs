@@ -7,7 +7,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use rookery_client::{Event, Rookery, TokenSource};
 use rookery_protocol::PlayerId;
-use rookery_tests::harness::{Builder, Client, Encoding, TestCluster, Tokens, Trouble};
+use rookery_tests::harness::{Builder, Client, Encoding, SqlConnection, TestCluster, Tokens, Trouble, eventually};
 use serde_json::{Value, json};
 
 const SECRET: &str = "a secret that the test signs old tokens with";
@@ -141,4 +141,30 @@ async fn a_ban_stops_the_issuers_tokens_and_an_erasure_makes_a_new_player() {
     }
     assert_eq!(ops.delete(&path).await.1["done"], true);
     assert_ne!(open(0).await.unwrap().player(), session.player());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_player_whose_account_is_lost_gets_it_back_with_the_next_session() {
+    let issuer = Issuer::new();
+    let mut cluster = issuer.cluster(1).start().await;
+    let open = async |cluster: &TestCluster| {
+        let open = json!({"token": issuer.token(600)});
+        Client::open_with(cluster.node(0).client_address(), Encoding::Json, open).await
+    };
+    let first = open(&cluster).await;
+    let path = format!("/v1/players/{}", first.player());
+    let mut database = SqlConnection::open(cluster.store_url()).await;
+    database.run("delete from credentials; delete from players").await;
+    open(&cluster).await;
+    eventually("it is back", async || cluster.ops(0).get(&path).await.0 == 200).await;
+    cluster.node_mut(0).kill();
+    cluster.restart(0).await;
+    assert_eq!(open(&cluster).await.player(), first.player(), "it has its subject");
+
+    // A node that has not seen the subject has only the resume token.
+    cluster.node_mut(0).kill();
+    database.run("delete from credentials; delete from players").await;
+    cluster.restart(0).await;
+    resume(&cluster, 0, &first.opened()["resume_token"]).await.unwrap();
+    eventually("it is back", async || cluster.ops(0).get(&path).await.0 == 200).await;
 }

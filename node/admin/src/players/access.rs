@@ -3,19 +3,24 @@
 
 use std::time::Duration;
 
+use rookery_auth::{Identity, REVOKED_FOR};
 use rookery_base::beat;
 use rookery_cluster::retry;
+use rookery_protocol::PlayerId;
 use rookery_protocol::peer::PeerRequest;
 use rookery_session::hub::Hub;
 use rookery_session::listener::Listener;
-use rookery_store::StoreError;
+use rookery_store::{Gate, Sanction, StoreError};
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
 
 use super::{ASK_WITHIN, Players};
 
-/// How often the accounts of new sessions are checked, once the database has lost writes.
+/// How often the accounts of new sessions are checked.
 const DOUBTED_EVERY: Duration = Duration::from_secs(2);
+
+/// The latest mutes that are remembered.
+const MUTES_MAX: usize = 1_024;
 
 /// The most sign-outs or changes of passwords in one message.
 const RELAYED_AT_ONCE: usize = 512;
@@ -36,19 +41,68 @@ impl Players {
     }
 
     async fn rewrite_access(&self, hub: &Hub) {
-        let mut losses = self.store().losses();
+        let doubts = || self.store().gate().map(Gate::doubts);
+        let (mut losses, mut seen) = (self.store().losses(), doubts());
         loop {
-            match tokio::time::timeout_at(beat::within(DOUBTED_EVERY).deadline(), losses.changed()).await {
-                Ok(Ok(())) => {
-                    for session in hub.sessions().all() {
-                        self.accounts.doubt_account(session.player(), session.current_name());
-                    }
-                    self.note_rewritten(retry::until_answered(|| self.accounts.rewrite(), |_| {}).await);
-                }
+            let lost = tokio::time::timeout_at(beat::within(DOUBTED_EVERY).deadline(), losses.changed()).await;
+            let is_loss = match lost {
+                Ok(Ok(())) => true,
                 Ok(Err(_)) => return,
-                Err(_) => self.note_rewritten(self.accounts.rewrite_doubted().await),
+                Err(_) => false,
+            };
+            // Another server answers. It may lack the last writes of a node that has died, of which no other has heard.
+            let now = doubts();
+            let is_in_doubt = std::mem::replace(&mut seen, now) != now || is_loss;
+            let changed = self.accounts.take_changed();
+            if is_in_doubt || !changed.is_empty() {
+                let all = hub.sessions().all().into_iter();
+                for session in all.filter(|session| is_in_doubt || changed.contains(&session.player())) {
+                    self.accounts.doubt(Identity {
+                        player: session.player(),
+                        name: session.current_name(),
+                        family: session.family().map(str::to_owned),
+                    });
+                }
+            }
+            if is_loss {
+                self.note_rewritten(retry::until_answered(|| self.accounts.rewrite(), |_| {}).await);
+                self.note_rewritten(retry::until_answered(|| self.rewrite_mutes(), |_| {}).await);
+            } else if is_in_doubt && matches!(self.store().is_whole().await, Ok(true)) {
+                self.note_rewritten(retry::until_answered(|| self.accounts.rewrite_unnoticed(), |_| {}).await);
+            } else if is_in_doubt {
+                seen = None;
+            }
+            self.note_rewritten(self.accounts.settle_doubts().await);
+        }
+    }
+
+    /// Returns when the other nodes would notice the loss of this node's last write. They remember the asker's position, and answer nothing.
+    pub(super) async fn tell_position(&self) {
+        let Some(position) = self.store().position() else { return };
+        let request = PeerRequest::Position {
+            of: self.context.local().clone(),
+            asker: Box::new(position),
+            with_primary: false,
+        };
+        self.peers.ask_all_within(&request, ASK_WITHIN).await;
+    }
+
+    /// Keeps a mute or its lifting that went through this node, to write it again after a loss.
+    pub(super) fn remember_mute(&self, player: PlayerId, mute: Sanction, changed_ms: u64) {
+        let mut mutes = self.mutes.lock();
+        mutes.push_front((player, mute, changed_ms));
+        mutes.truncate(MUTES_MAX);
+    }
+
+    async fn rewrite_mutes(&self) -> Result<u64, StoreError> {
+        let (mutes, mut written) = (self.mutes.lock().clone(), 0);
+        let since_ms = self.context.unix_ms().saturating_sub(REVOKED_FOR.as_millis() as u64);
+        for (player, mute, changed_ms) in mutes {
+            if changed_ms >= since_ms {
+                written += u64::from(self.store().rewrite_mute(player, &mute, changed_ms).await?);
             }
         }
+        Ok(written)
     }
 
     fn note_rewritten(&self, written: Result<u64, StoreError>) {
@@ -81,6 +135,7 @@ impl Players {
                 Err(RecvError::Closed) => return,
             };
             all.extend(std::iter::from_fn(|| news.try_recv().ok()).take(RELAYED_AT_ONCE - 1));
+            self.store().note_notable_write();
             self.peers.ask_all_within(&request(all), ASK_WITHIN).await;
         }
     }

@@ -62,10 +62,7 @@ impl Accounts {
                 .await?;
         }
         self.see(admission.identity.player);
-        // Until the access tokens from before a loss have expired.
-        if !self.store.losses_within(crate::token::REVOKED_FOR).is_empty() {
-            self.doubt_account(admission.identity.player, admission.identity.name.clone());
-        }
+        self.doubt(admission.identity.clone());
         Ok(())
     }
 

@@ -173,6 +173,7 @@ impl Accounts {
 
     /// Takes changes of passwords that were made.
     pub fn learn_passwords(&self, changes: Vec<PasswordChange>) {
+        (self.recent.lock().changed).extend(changes.iter().map(|change| change.player));
         let (mut known, now) = (self.changed_passwords.lock(), Instant::now());
         changes.into_iter().for_each(|change| known.learn(change, now));
     }

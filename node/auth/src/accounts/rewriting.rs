@@ -7,17 +7,13 @@ use std::collections::{HashMap, HashSet};
 use std::time::Instant;
 
 use rookery_boxed::boxed;
-use rookery_protocol::PlayerId;
-use rookery_store::{KnownSignIn, Player, StoreError};
+use rookery_store::{KnownSignIn, StoreError};
 
 use super::super::barred::Barred;
 use super::super::recent::Issue;
 use super::super::token::{REFRESH_LIFETIME, REVOKED_FOR};
 use super::refresh::step;
 use super::{Accounts, new_family, unix_s};
-
-/// The most accounts that wait to be checked. One beyond it is checked with its next session.
-const DOUBTED_MAX: usize = 200_000;
 
 const ROWS_AT_ONCE: usize = 500;
 const STEPS_AT_ONCE: usize = 32;
@@ -44,31 +40,9 @@ impl Accounts {
         Ok(written)
     }
 
-    /// Notes a player who has shown a valid token. The database may have lost the account, and the node that opened it may be gone.
-    pub fn doubt_account(&self, player: PlayerId, name: String) {
-        let doubted = &mut self.recent.lock().doubted;
-        if doubted.len() < DOUBTED_MAX {
-            doubted.insert(player, name);
-        }
-    }
-
-    /// Writes those of the doubted accounts that are missing, and returns how many there were.
-    pub async fn rewrite_doubted(&self) -> Result<u64, StoreError> {
-        let bare = |(id, name)| KnownSignIn {
-            player: Player { id, name },
-            credential: None,
-            family: None,
-        };
-        let doubted: Vec<KnownSignIn> = self.recent.lock().doubted.clone().into_iter().map(bare).collect();
-        let mut written = 0;
-        for some in doubted.chunks(ROWS_AT_ONCE) {
-            written += self.store.rewrite_sign_ins(some.to_vec()).await?;
-            let mut recent = self.recent.lock();
-            for one in some {
-                recent.doubted.remove(&one.player.id);
-            }
-        }
-        Ok(written)
+    /// Writes the bans, erasures and changed passwords that the database lacks, although no loss is known. Returns how many there were.
+    pub async fn rewrite_unnoticed(&self) -> Result<u64, StoreError> {
+        Ok(self.rewrite_passwords().await? + self.rewrite_barred().await?)
     }
 
     async fn rewrite_barred(&self) -> Result<u64, StoreError> {

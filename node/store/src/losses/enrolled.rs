@@ -5,6 +5,7 @@ use rookery_protocol::NodeLife;
 use rookery_protocol::peer::lineage::Primary;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
 
 use super::held::Held;
 
@@ -27,4 +28,6 @@ pub(crate) struct Enrolled {
     pub(crate) renewal: Mutex<(u64, Option<String>, u64)>,
     pub(crate) held: Mutex<Held>,
     pub(super) last_seen: Mutex<(Primary, Vec<Loss>)>,
+    /// Notified by a write whose loss must not go unnoticed.
+    pub(super) notable: Notify,
 }

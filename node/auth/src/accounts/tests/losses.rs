@@ -96,8 +96,13 @@ async fn a_lost_account_comes_back_from_its_token_and_whole_from_the_node_that_o
     run(a, &KEEP).await;
     let ana = a.guest(Some("phone"), Some("Ana")).await.unwrap();
     run(a, &GO_BACK).await;
-    b.doubt_account(ana.player.id, "Ana".into());
-    assert_eq!(b.rewrite_doubted().await.unwrap(), 1);
+    let identity = b.verify(&ana.access_token).unwrap();
+    // Without its family, which would be ended where no failover is known.
+    b.doubt(crate::Identity {
+        family: None,
+        ..identity
+    });
+    assert_eq!(b.settle_doubts().await.unwrap(), 1);
     a.rewrite().await.unwrap();
     assert_eq!(next(b, &ana).await.unwrap().player, ana.player);
     assert_eq!(b.guest(Some("phone"), None).await.unwrap().player, ana.player);
