@@ -67,6 +67,7 @@ mod cluster {
     mod steps;
     mod store_faults;
     mod stored;
+    mod stranded;
     mod synced;
     mod timelines;
     mod tls;

@@ -580,6 +580,10 @@ impl Operations for Operator {
     }
 
     async fn end_match(&self, target: &str) -> Result<(), Refusal> {
+        let row = self.row(target).await?;
+        if self.parts.matches.is_stranded(&row).await? {
+            return self.order_parked(&row, &PeerRequest::End { target: row.id }).await;
+        }
         self.order(target, |target| PeerRequest::End { target }).await
     }
 
@@ -612,7 +616,13 @@ impl Operations for Operator {
     }
 
     async fn upgrade_match(&self, target: &str, request: UpgradeRequest) -> Result<Upgraded, Refusal> {
-        let row = self.woken_row(target).await?;
+        let row = self.row(target).await?;
+        let is_stranded = self.parts.matches.is_stranded(&row).await?;
+        let row = if is_stranded {
+            row
+        } else {
+            self.woken_row(target).await?
+        };
         let modules = self.parts.matches.modules();
         let published = match &request.to {
             None => modules.resolve_newest(&row.module).await?,
@@ -620,11 +630,19 @@ impl Operations for Operator {
         };
         let to = published.row.digest;
         let care = Care::of(request.force);
-        self.parts.matches.upgrade_match_with(&row, to, care).await?;
+        if is_stranded {
+            self.parts.matches.upgrade_stranded(&row, to, care).await?;
+            self.announce(&row.module);
+        } else {
+            self.parts.matches.upgrade_match_with(&row, to, care).await?;
+        }
         let (owner, view) = (&row.configuration.owner.name, PeerRequest::View { target: row.id });
-        let last = match self.parts.peers.ask(owner, &view, ASK_TIMEOUT).await {
-            Ok(PeerAnswer::View(view)) => view.upgrade.filter(|last| (last.from, last.to) == (row.digest, to)),
-            Ok(_) | Err(_) => None,
+        let last = match is_stranded {
+            true => None,
+            false => match self.parts.peers.ask(owner, &view, ASK_TIMEOUT).await {
+                Ok(PeerAnswer::View(view)) => view.upgrade.filter(|last| (last.from, last.to) == (row.digest, to)),
+                Ok(_) | Err(_) => None,
+            },
         };
         Ok(Upgraded {
             id: row.id,

@@ -11,10 +11,12 @@
 mod boards;
 pub mod child;
 mod compatibility;
+mod copies;
 mod current;
 mod heads;
 pub(crate) mod mod_code;
 pub mod precompile;
+mod rewriting;
 mod serving;
 pub mod task;
 mod versions;
@@ -40,11 +42,15 @@ use rookery_runtime::wasm::limits::lack_of_memory;
 use rookery_runtime::wasm::module::Hashed;
 use rookery_runtime::wasm::{Engine, Manifest, Module, ModuleError, envelope};
 use rookery_store::boards::Definitions;
-use rookery_store::{ModuleLimits, ModulePut, ModuleRemoval, ModuleRow, NewModule, NewSignature, Store, StoreError};
+use rookery_store::{
+    ModuleCopy, ModuleLimits, ModulePut, ModuleRemoval, ModuleRow, NewModule, NewSignature, Store, StoreError,
+};
 use tokio::sync::{Notify, OnceCell, oneshot};
 
 pub use self::boards::refusal as refusal_of_boards;
 pub use self::compatibility::OlderNodes;
+use self::copies::Copies;
+pub(crate) use self::copies::{is_missing, missing};
 use self::mod_code::ModCode;
 use self::serving::Serving;
 use crate::declared::Declared;
@@ -137,6 +143,7 @@ struct Inner {
     /// Notified when a module was published or removed.
     announced: Notify,
     mod_code: OnceLock<ModCode>,
+    copies: Copies,
 }
 
 /// Why a component did not become a module.
@@ -174,14 +181,18 @@ impl Modules {
             refused: Mutex::default(),
             announced: Notify::new(),
             mod_code: OnceLock::new(),
+            copies: Copies::default(),
         };
         Self { inner: Arc::new(inner) }
     }
 
     /// From now on mods are loaded too. Only the first call counts.
     pub fn serve_mods(&self, mods: &Arc<Mods>) {
-        let Inner { store, metrics, .. } = &*self.inner;
-        (self.inner.mod_code).get_or_init(|| ModCode::new(Arc::clone(mods), store.clone(), Arc::clone(metrics)));
+        let Inner {
+            store, metrics, copies, ..
+        } = &*self.inner;
+        (self.inner.mod_code)
+            .get_or_init(|| ModCode::new(Arc::clone(mods), store.clone(), Arc::clone(metrics), copies.clone()));
     }
 
     pub(crate) fn mod_code(&self) -> Result<&ModCode, Refusal> {
@@ -359,16 +370,17 @@ impl Modules {
     async fn fetch(&self, digest: Digest, work: ModuleWork) -> Result<Module, Unusable> {
         let stored = self.inner.store.get_module(&digest).await;
         let Some(stored) = stored.map_err(|error| unavailable(&error))? else {
-            let message = format!("no module with digest {digest} is published");
-            return Err(Refusal::new(ErrorCode::ModuleNotFound, message).into());
+            return Err(missing(digest).into());
         };
         if is_mod(&stored.module.name) {
             return Err(Unusable::Mod(stored.module.name));
         }
+        let copy = ModuleCopy::from(&stored);
         let component = hash(stored.component).await?;
         if component.digest() != digest {
             return Err(Unusable::Damaged("the stored bytes are not those of their digest"));
         }
+        self.inner.copies.keep(copy).await;
         if let Err(why) = self.trust(&stored.module) {
             return Err(Unusable::Untrusted { component, why });
         }
@@ -489,6 +501,12 @@ impl Modules {
                 key_id: key.map(|key| key.to_string()),
             }),
         };
+        let copy = ModuleCopy {
+            module: new.clone(),
+            signatures: Vec::new(),
+            published_at_ms: std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64,
+        };
+        self.inner.copies.keep(copy).await;
         let declared = self.boards_in(manifest);
         Ok(Checked { module, new, declared })
     }
@@ -598,6 +616,11 @@ impl Modules {
             self.refused().clear();
             self.inner.announced.notify_one();
         }
+    }
+
+    /// A number that changes whenever a module is published or removed.
+    pub(crate) fn changes(&self) -> u64 {
+        self.inner.forgotten.load(Ordering::Acquire)
     }
 
     /// The components that are compiled and in memory.

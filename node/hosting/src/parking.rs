@@ -17,6 +17,7 @@ mod seats;
 mod shortfall;
 mod sleep;
 mod stop;
+mod stranded;
 mod wake;
 mod waking;
 

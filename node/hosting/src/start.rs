@@ -20,6 +20,7 @@ use rookery_executor::room::{BackupRule, Kin, Resumption, RoomConfig};
 use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::mods::{is_marked, is_mod};
+use rookery_protocol::trouble::{Occurrence, TroubleKind};
 use rookery_runtime::matches::part::HostPart;
 use rookery_runtime::wasm::Module;
 use rookery_store::{Cas, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus, Saved, Sign};
@@ -28,7 +29,7 @@ use tokio::task::JoinSet;
 use self::tries::Tries;
 use super::matches::Matches;
 use super::start_record;
-use crate::modules::{Published, Purpose, unavailable};
+use crate::modules::{Published, Purpose, is_missing, unavailable};
 
 /// How often a node looks for matches that it has to start. The request to start one is only a hint, and may be lost.
 const STARTING_EVERY: Duration = Duration::from_secs(1);
@@ -136,6 +137,12 @@ impl Matches {
             Ok(saved_at_ms) => saved_at_ms,
             // The match is not lost: it resumes once the store answers, or its module is signed.
             Err(refusal) if row.incarnation > 0 && may_pass(&refusal) => return Err(refusal),
+            // Or once its module is written again, or an operator has chosen another version.
+            Err(refusal) if row.incarnation > 0 && is_missing(&refusal) => {
+                let why = format!("the match cannot be restored: {}", refusal.message);
+                (self.logs).trouble(match_id, &row.module, &Occurrence::new(TroubleKind::SaveFailed, &why));
+                return Err(refusal);
+            }
             Err(refusal) => {
                 self.mark_failed(match_id, epoch, &refusal).await;
                 return Err(refusal);

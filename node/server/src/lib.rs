@@ -239,6 +239,7 @@ impl Node {
         };
         let engine = Engine::with_branch_hints(caches, config.limits.match_memory.bytes(), config.node.branch_hints)?;
         let modules = Modules::new(engine, store.clone(), module_rules(&config), Arc::clone(&metrics));
+        modules.keep_copies_in(config.node.data_dir.join("published"));
         database::patiently(&config, &orders.end, || async {
             Ok(modules.add_missing_boards().await?)
         })
@@ -453,6 +454,7 @@ impl Node {
         context.spawn(rookery_admin::history::keep(Arc::clone(context), Arc::clone(matches)));
         context.spawn(rookery_hosting::modules::task::run(matches.modules().clone()));
         context.spawn(matches.modules().clone().confirm_heads());
+        context.spawn(matches.modules().clone().rewrite_lost());
         context.spawn(rookery_hosting::overdue_ends::report(Arc::clone(matches)));
         context.spawn(Arc::clone(matches).start_what_waits());
         context.spawn(facts::keep_stating(Arc::clone(context), Arc::clone(matches)));

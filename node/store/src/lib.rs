@@ -122,7 +122,8 @@ pub use self::mods::{
     ModderChanged, ModderRow, NewMod,
 };
 pub use self::modules::{
-    ModuleLimits, ModulePut, ModuleRemoval, ModuleRow, NewModule, NewSignature, StoredModule, StoredSignature,
+    ModuleCopy, ModuleLimits, ModulePut, ModuleRemoval, ModuleRow, NewModule, NewSignature, StoredModule,
+    StoredSignature,
 };
 pub use self::names::ClaimError;
 pub use self::namesakes::Namesakes;

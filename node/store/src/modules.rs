@@ -3,17 +3,18 @@
 //! A component never changes under its digest. Publishing a stored one again makes it the newest of its name, and adds a
 //! signature to the existing ones. Which signatures are trusted is not decided here.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 
 use bytes::Bytes;
 use rookery_base::share::{Lane, in_lane};
 use rookery_boxed::boxed;
 use rookery_protocol::Digest;
+use rookery_protocol::mods::is_mod;
 use serde::{Deserialize, Serialize};
 
 use super::boards::{self, BoardRefusal, Definitions};
-use super::sql::{Row, Sql, Transaction, args};
+use super::sql::{Arg, Row, Sql, Transaction, args};
 use super::{LARGE_DEADLINE, Store, StoreError, transact};
 
 /// A checked component to be stored.
@@ -101,6 +102,35 @@ pub struct StoredModule {
     pub component: Bytes,
 }
 
+/// What a node keeps of a version, in order to write it again. Later releases read it from the node's disk.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ModuleCopy {
+    pub module: NewModule,
+    /// Those beside the module's own.
+    pub signatures: Vec<NewSignature>,
+    pub published_at_ms: u64,
+}
+
+impl From<&StoredModule> for ModuleCopy {
+    fn from(StoredModule { module, component }: &StoredModule) -> Self {
+        let signatures = module.signatures.iter().cloned();
+        Self {
+            module: NewModule {
+                digest: module.digest,
+                name: module.name.clone(),
+                version: module.version.clone(),
+                manifest: module.manifest.clone(),
+                component: component.clone(),
+                signature: None,
+            },
+            signatures: Vec::from_iter(
+                signatures.map(|StoredSignature { text, key_id }| NewSignature { text, key_id }),
+            ),
+            published_at_ms: module.published_at_ms,
+        }
+    }
+}
+
 /// The most signatures that are kept for a module. A new one replaces the oldest. If keys are configured, only trusted
 /// signatures are stored.
 const SIGNATURES_MAX: u64 = 16;
@@ -183,6 +213,21 @@ const COUNT_AWAKE: Sql = Sql::both(
 
 /// A version that is published by hand no longer goes with the release that brought it.
 const KEEP: Sql = Sql::both("delete from release_modules where digest = $1");
+
+const STORED: Sql = Sql {
+    sqlite: "select digest from modules where digest in (select value from json_each($1))",
+    postgres: "select digest from modules where digest = any (array(select jsonb_array_elements_text($1::jsonb)))",
+};
+
+/// A version of a mod is written only while the mod lives: nothing else would count it against a quota, or erase it.
+const REWRITE: Sql = Sql::both(
+    "insert into modules (digest, name, version, manifest, component, published_at)
+     select $1, $2, $3, $4, $5, $6 where $2 not like '%.%' or (select state from mods where name = $2) = 'live'
+     on conflict do nothing returning digest",
+);
+
+/// It then counts against no limit, and is swept like the version of a release that is gone.
+const LEND: Sql = Sql::both("insert into release_modules (digest) values ($1) on conflict do nothing");
 
 const DELETE_HEAD: Sql = Sql::both("delete from module_heads where name = $1 and digest = $2");
 const DELETE_SIGNATURES: Sql = Sql::both("delete from module_signatures where digest = $1");
@@ -281,6 +326,54 @@ impl Store {
             remove(transaction, name, digest).await
         })
         .await
+    }
+
+    /// Those of these versions that are not stored.
+    pub async fn missing_modules(&self, digests: &[Digest]) -> Result<Vec<Digest>, StoreError> {
+        let rows = self.read("read_module", &STORED, vec![Arg::list(digests)]).await?;
+        let stored = rows.iter().map(|row| row.parse("digest"));
+        let stored = stored.collect::<Result<BTreeSet<Digest>, _>>()?;
+        Ok(Vec::from_iter(
+            digests.iter().copied().filter(|digest| !stored.contains(digest)),
+        ))
+    }
+
+    /// Whether the row of a live match names this version.
+    pub async fn is_module_used(&self, digest: &Digest) -> Result<bool, StoreError> {
+        let rows = self.read("count_matches", &USES, args!["", digest.to_string()]).await?;
+        Ok(rows
+            .first()
+            .ok_or(StoreError::Damaged { column: "matches" })?
+            .unsigned("matches")?
+            > 0)
+    }
+
+    /// Stores a version again that the database has lost, and returns whether it was missing. What its name means does not change.
+    pub async fn rewrite_module(&self, copy: &ModuleCopy) -> Result<bool, StoreError> {
+        let (module, digest) = (&copy.module, copy.module.digest.to_string());
+        let work = transact(&self.inner.database, async |transaction| {
+            let row = args![
+                digest.as_str(),
+                module.name.as_str(),
+                module.version.as_str(),
+                module.manifest.as_str(),
+                module.component.to_vec(),
+                copy.published_at_ms,
+            ];
+            if transaction.large_rows(&REWRITE, row).await?.is_empty() {
+                return Ok(false);
+            }
+            let signatures = Vec::from_iter(module.signature.iter().chain(&copy.signatures));
+            for NewSignature { text, key_id } in signatures {
+                let row = args![digest.as_str(), text.as_str(), key_id.as_deref()];
+                transaction.rows(&INSERT_SIGNATURE, row).await?;
+            }
+            if !is_mod(&module.name) {
+                transaction.change(&LEND, args![digest.as_str()]).await?;
+            }
+            Ok(true)
+        });
+        self.large("put_module", Box::pin(work)).await
     }
 
     /// A module with its bytes.

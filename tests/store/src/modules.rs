@@ -12,6 +12,7 @@ suite! {
     what_does_not_fit_is_not_stored_and_what_is_there_may_come_again,
     a_version_goes_when_no_live_match_uses_it_and_its_name_means_another,
     a_rollback_goes_to_what_the_name_meant_before_and_not_to_what_was_rolled_back,
+    a_version_that_is_written_again_is_signed_takes_no_name_and_no_room_and_is_swept,
 }
 
 const ROOM: ModuleLimits = ModuleLimits {
@@ -36,6 +37,36 @@ pub(super) async fn put(store: &Store, module: &NewModule) -> ModulePut {
 
 async fn found(store: &Store, reference: &str) -> Option<ModuleRow> {
     store.find_module(reference).await.unwrap()
+}
+
+async fn a_version_that_is_written_again_is_signed_takes_no_name_and_no_room_and_is_swept(place: &Place) {
+    let store = place.open().await;
+    let (head, lost) = (module("duel", 1), module("duel", 2));
+    put(&store, &head).await;
+    assert_eq!(
+        store.missing_modules(&[head.digest, lost.digest]).await.unwrap(),
+        [lost.digest]
+    );
+    let copy = |module: &NewModule| rookery_store::ModuleCopy {
+        module: module.clone(),
+        signatures: vec![rookery_store::NewSignature {
+            text: "c2lnbmVk".into(),
+            key_id: None,
+        }],
+        published_at_ms: 7,
+    };
+    assert!(store.rewrite_module(&copy(&lost)).await.unwrap());
+    assert!(!store.rewrite_module(&copy(&lost)).await.unwrap());
+    assert!(!store.rewrite_module(&copy(&module("nobody.duel", 3))).await.unwrap());
+    let stored = store.get_module(&lost.digest).await.unwrap().unwrap();
+    assert_eq!((stored.component, stored.module.is_head), (lost.component, false));
+    assert_eq!(stored.module.signatures[0].text, "c2lnbmVk");
+    assert_eq!(store.idle_released_modules().await.unwrap(), [lost.digest]);
+    let two = ModuleLimits {
+        versions_max: 2,
+        ..ROOM
+    };
+    assert_eq!(store.put_module(&module("duel", 4), two).await.unwrap(), ModulePut::New);
 }
 
 async fn a_module_is_stored_once_and_the_last_published_is_its_names_newest(place: &Place) {

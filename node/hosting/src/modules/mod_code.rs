@@ -20,6 +20,7 @@ use rookery_store::Store;
 use tokio::sync::OnceCell;
 
 use super::child::{NotCompiled, Order};
+use super::copies::{Copies, missing};
 use super::{UNUSABLE, beside_matches, blocking, hash, unavailable};
 
 const IDLE_FOR: Duration = Duration::from_secs(60);
@@ -35,6 +36,7 @@ type Cell = Arc<OnceCell<Result<Module, Refusal>>>;
 pub(crate) struct ModCode {
     pub(super) mods: Arc<Mods>,
     store: Store,
+    copies: Copies,
     metrics: Arc<Metrics>,
     order: Order,
     /// Made by the first mod.
@@ -52,7 +54,7 @@ pub(crate) struct ModCode {
 
 #[boxed]
 impl ModCode {
-    pub(super) fn new(mods: Arc<Mods>, store: Store, metrics: Arc<Metrics>) -> Self {
+    pub(super) fn new(mods: Arc<Mods>, store: Store, metrics: Arc<Metrics>, copies: Copies) -> Self {
         let config = mods.config();
         let order = Order {
             cache_dir: config.node.data_dir.join("mods"),
@@ -63,6 +65,7 @@ impl ModCode {
         Self {
             mods,
             store,
+            copies,
             metrics,
             order,
             engine: OnceLock::new(),
@@ -109,13 +112,9 @@ impl ModCode {
                 .get_module(&digest)
                 .await
                 .map_err(|error| unavailable(&error))?;
-            let missing = || {
-                Refusal::new(
-                    ErrorCode::ModuleNotFound,
-                    format!("no module with digest {digest} is published"),
-                )
-            };
-            let envelope = hash(stored.ok_or_else(missing)?.component).await?;
+            let stored = stored.ok_or_else(|| missing(digest))?;
+            self.copies.keep((&stored).into()).await;
+            let envelope = hash(stored.component).await?;
             match envelope.digest() == digest {
                 true => Ok(envelope),
                 false => Err(invalid("the stored bytes are not those of their digest")),

@@ -66,6 +66,7 @@ pub async fn resume_parked(matches: Arc<Matches>) {
     shortfall::report(&matches.context);
     let (store, mut last_change) = (matches.context.store(), (0, Instant::now()));
     let (mut try_again, mut next_try) = (TRY_AGAIN, Instant::now());
+    let mut published = matches.modules.changes();
     while !matches.member.draining().is_ordered() {
         // The store reports its own outages.
         let entries = retry::until_answered(|| list(&matches), |_| {})
@@ -76,6 +77,10 @@ pub async fn resume_parked(matches: Arc<Matches>) {
         if last_change.0 != current.len() {
             last_change = (current.len(), Instant::now());
             (try_again, next_try) = (TRY_AGAIN, Instant::now());
+        }
+        // It may be the module for which they wait.
+        if std::mem::replace(&mut published, matches.modules.changes()) != published {
+            next_try = Instant::now();
         }
         if current.is_empty() {
             discard(&matches, &void).await;

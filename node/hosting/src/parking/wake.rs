@@ -30,7 +30,7 @@ use super::queue::{Taker, taker_of};
 use super::resume::{claim, may_resume, takeover_of, takers_among};
 use super::waking::Woken;
 use crate::matches::Matches;
-use crate::modules::{Purpose, beside_matches, unavailable};
+use crate::modules::{Purpose, beside_matches, is_missing, unavailable};
 use crate::upgrading::{Care, upgrade_with};
 
 /// How long another node may take to wake a match, before this one tries.
@@ -316,7 +316,7 @@ async fn wake_batch(matches: Arc<Matches>, turns: Vec<Turn>, cause: Cause) {
 }
 
 /// What the store has of a sleeper.
-enum Stored {
+pub(super) enum Stored {
     Packed(Bytes),
     Image { image: Bytes, part: Bytes },
 }
@@ -338,7 +338,7 @@ impl Stored {
 }
 
 /// Reads the state with which a match has fallen asleep under this epoch. None if it has woken since.
-async fn read_state(matches: &Matches, id: MatchId, epoch: u64) -> Result<Option<Stored>, Refusal> {
+pub(super) async fn read_state(matches: &Matches, id: MatchId, epoch: u64) -> Result<Option<Stored>, Refusal> {
     let store = matches.context.store();
     let read = async || {
         store
@@ -445,7 +445,7 @@ async fn note_failure(matches: &Matches, sleeper: &SleeperRow, cause: Cause, ref
         let occurrence = Occurrence::new(TroubleKind::SaveFailed, format!("the match cannot be woken: {why}"));
         matches.logs.trouble(row.id, &row.module, &occurrence);
     }
-    let counts = is_lasting && cause == Cause::Alarm;
+    let counts = is_lasting && cause == Cause::Alarm && !is_missing(&refusal);
     if let Err(error) = matches.context.store().note_wake_failure(row.id, why, counts).await {
         tracing::debug!(target = %row.id, %error, "why a match does not wake is not noted");
     }

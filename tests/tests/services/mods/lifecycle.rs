@@ -1,7 +1,7 @@
 //! A mod from its first deploy to its erasure, as its modder, its players and the operator see it.
 
 use rookery_tests::harness::placed::move_to;
-use rookery_tests::harness::{bundled, eventually, until};
+use rookery_tests::harness::{SqlConnection, bundled, eventually, until};
 
 use super::*;
 use crate::services::releases::project::plain;
@@ -356,4 +356,30 @@ async fn a_new_mod_of_arena_fits_it() {
     assert!(deployed.contains("ana.ctf"), "{deployed}");
     let readme = std::fs::read_to_string(cluster.dir().join("ctf/README.md")).unwrap();
     assert!(readme.contains("from 0 to 2604"), "{readme}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_version_that_a_failover_loses_is_written_again_only_if_its_mod_is_still_known() {
+    let cluster = builder(1).postgres().start().await;
+    let (first, second) = (
+        puppet(&cluster, "first", "").await,
+        puppet(&cluster, "second", r#"version: "2.0.0""#).await,
+    );
+    let ana = Modder::with_mod(&cluster, "ana", &first).await;
+    let behind = cluster.snapshot().await;
+    assert_eq!(ana.publish(&second).await.0, 200);
+    Modder::with_mod(&cluster, "ben", &first).await;
+    let kept = Seated::in_new(&cluster, 0, json!({"module": "ana.game"})).await;
+    let ended = Seated::in_new(&cluster, 0, json!({"module": "ben.game"})).await;
+    cluster.fail_over_to(behind).await;
+
+    ended.player.push_of("match.ended").await;
+    let count = async |sql: &str| SqlConnection::open(cluster.store_url()).await.number(sql).await;
+    let whole = format!(
+        "select count(*) from matches join modules using (digest) where id = '{}'",
+        kept.id
+    );
+    eventually("the match has its version", async || count(&whole).await == 1).await;
+    assert_eq!(count("select count(*) from modules").await, 2);
 }
