@@ -150,6 +150,134 @@ tests:
             exp_annotations:
               summary: "4 matches were lost in 5 minutes"
               action: "A node died with matches that had no copy. `rookery records` names them."
+  - name: a new node has counted before its first scrape
+    interval: 10s
+    input_series:
+      - {series: 'rookery_uptime_seconds{job="rookery",instance="a"}', values: "_x5 8+10x120"}
+      - {series: 'rookery_matches_lost_total{job="rookery",instance="a"}', values: "_x5 3x120"}
+      - {series: 'rookery_store_writes_lost_total{job="rookery",instance="a"}', values: "_x5 1x120"}
+      - {series: 'rookery_match_parkings_total{job="rookery",instance="a",outcome="not_parked"}', values: "_x5 2x120"}
+      - {series: 'rookery_match_parkings_total{job="rookery",instance="a",outcome="expired"}', values: "_x5 60x120"}
+      - {series: 'rookery_matches_failed_total{job="rookery",instance="a"}', values: "_x5 60x120"}
+      - {series: 'rookery_connections_refused_total{job="rookery",instance="a"}', values: "_x5 9x120"}
+      - {series: 'rookery_function_failures_total{job="rookery",instance="a",module="cards"}', values: "_x5 7x120"}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: RookeryMatchesLost
+        exp_alerts:
+          - exp_labels: {severity: page, job: rookery}
+            exp_annotations:
+              summary: "3 matches were lost in 5 minutes"
+              action: "A node died with matches that had no copy. `rookery records` names them."
+      - eval_time: 20m
+        alertname: RookeryStoreWritesLost
+        exp_alerts:
+          - exp_labels: {severity: page, job: rookery}
+            exp_annotations:
+              summary: "the database has lost writes"
+              action: "`rookery status` names the span. Matches play on, but purchases and other commits of that span are gone."
+      - eval_time: 2m
+        alertname: RookeryMatchesNotParked
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery}
+            exp_annotations:
+              summary: "a stop did not park 2 matches"
+              action: "The log of that stop names them, and its exit code was 74 if any is lost. Raise drain.deadline, and stop no node while the database is away."
+      - eval_time: 2m
+        alertname: RookeryParkedMatchesExpired
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery}
+            exp_annotations:
+              summary: "60 matches were parked for too long"
+              action: "No node resumed them within matches.parked_for, so they have ended. `rookery records` names them, with the reason parked_too_long."
+      - eval_time: 4m
+        alertname: RookeryMatchesFailing
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery}
+            exp_annotations:
+              summary: "matches fail: 200m a second"
+              action: "See RookeryTraps for the module; `rookery match show ID` has the reason."
+      - eval_time: 4m
+        alertname: RookeryClientsRefused
+        exp_alerts:
+          - exp_labels: {severity: page, job: rookery, instance: a}
+            exp_annotations:
+              summary: "a is full: connections of players are refused"
+              action: "Add a node, or raise limits.connections. Is rookery_connections_max lower than that, raise the hard limit of open files."
+      - eval_time: 4m
+        alertname: RookeryFunctionsFail
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery, module: cards}
+            exp_annotations:
+              summary: "functions, jobs, hooks or gates of cards keep failing"
+              action: "The log has `a function failed`, with the function and its stack. If a new version is the cause, roll it back."
+      - {eval_time: 7m, alertname: RookeryMatchesLost, exp_alerts: []}
+      - {eval_time: 17m, alertname: RookeryMatchesNotParked, exp_alerts: []}
+  - name: a node restarts at its address, and loses as many matches as in its last life
+    interval: 10s
+    input_series:
+      - {series: 'rookery_uptime_seconds{job="rookery",instance="a"}', values: "9000+10x39 4+10x20"}
+      - {series: 'rookery_matches_lost_total{job="rookery",instance="a"}', values: "3x60"}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: RookeryMatchesLost, exp_alerts: []}
+      - eval_time: 8m
+        alertname: RookeryMatchesLost
+        exp_alerts:
+          - exp_labels: {severity: page, job: rookery}
+            exp_annotations:
+              summary: "3 matches were lost in 5 minutes"
+              action: "A node died with matches that had no copy. `rookery records` names them."
+  - name: old counts raise nothing when Prometheus starts, or has missed scrapes for ten minutes
+    interval: 10s
+    input_series:
+      - {series: 'rookery_uptime_seconds{job="rookery",instance="a"}', values: "9000+10x29 stale _x59 9900+10x60"}
+      - {series: 'rookery_matches_lost_total{job="rookery",instance="a"}', values: "3x29 stale _x59 3x60"}
+      - {series: 'rookery_store_writes_lost_total{job="rookery",instance="a"}', values: "1x29 stale _x59 1x60"}
+      - {series: 'rookery_match_parkings_total{job="rookery",instance="a",outcome="not_parked"}', values: "2x29 stale _x59 2x60"}
+      - {series: 'rookery_match_parkings_total{job="rookery",instance="a",outcome="expired"}', values: "60x29 stale _x59 60x60"}
+      - {series: 'rookery_matches_failed_total{job="rookery",instance="a"}', values: "60x29 stale _x59 60x60"}
+      - {series: 'rookery_connections_refused_total{job="rookery",instance="a"}', values: "9x29 stale _x59 9x60"}
+      - {series: 'rookery_function_failures_total{job="rookery",instance="a",module="cards"}', values: "7x29 stale _x59 7x60"}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: RookeryMatchesLost, exp_alerts: []}
+      - {eval_time: 3m, alertname: RookeryStoreWritesLost, exp_alerts: []}
+      - {eval_time: 3m, alertname: RookeryMatchesNotParked, exp_alerts: []}
+      - {eval_time: 3m, alertname: RookeryParkedMatchesExpired, exp_alerts: []}
+      - {eval_time: 3m, alertname: RookeryMatchesFailing, exp_alerts: []}
+      - {eval_time: 3m, alertname: RookeryClientsRefused, exp_alerts: []}
+      - {eval_time: 3m, alertname: RookeryFunctionsFail, exp_alerts: []}
+      - {eval_time: 18m, alertname: RookeryMatchesLost, exp_alerts: []}
+      - {eval_time: 18m, alertname: RookeryStoreWritesLost, exp_alerts: []}
+      - {eval_time: 18m, alertname: RookeryMatchesNotParked, exp_alerts: []}
+      - {eval_time: 18m, alertname: RookeryParkedMatchesExpired, exp_alerts: []}
+      - {eval_time: 18m, alertname: RookeryMatchesFailing, exp_alerts: []}
+      - {eval_time: 18m, alertname: RookeryClientsRefused, exp_alerts: []}
+      - {eval_time: 18m, alertname: RookeryFunctionsFail, exp_alerts: []}
+  - name: an old node begins series with counts
+    interval: 10s
+    input_series:
+      - {series: 'rookery_uptime_seconds{job="rookery",instance="a"}', values: "9000+10x200"}
+      - {series: 'rookery_function_failures_total{job="rookery",instance="a",module="cards"}', values: "_x100 7x100"}
+      - {series: 'rookery_webhook_attempts_total{job="rookery",instance="a",endpoint="shop",outcome="retried"}', values: "_x100 3 4 5x98"}
+      - {series: 'rookery_tickets{job="rookery",instance="a",queue="duel"}', values: "_x20 2x180"}
+      - {series: 'rookery_ticket_wait_seconds_count{job="rookery",instance="a",queue="duel"}', values: "_x100 2x100"}
+    alert_rule_test:
+      - eval_time: 19m
+        alertname: RookeryFunctionsFail
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery, module: cards}
+            exp_annotations:
+              summary: "functions, jobs, hooks or gates of cards keep failing"
+              action: "The log has `a function failed`, with the function and its stack. If a new version is the cause, roll it back."
+      - eval_time: 20m
+        alertname: RookeryWebhooksRetried
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery, endpoint: shop}
+            exp_annotations:
+              summary: "webhooks to shop are not accepted, and are being retried"
+              action: "`rookery job list --waiting` has its answers. Is the service up, and has it the same secret? Then `rookery job retry ID` sends one at once."
+      - {eval_time: 20m, alertname: RookeryQueueStands, exp_alerts: []}
+      - {eval_time: 23m, alertname: RookeryFunctionsFail, exp_alerts: []}
   - name: matches without a backup, in a cluster and on a node that is alone
     interval: 10s
     input_series:

@@ -2,6 +2,26 @@
 groups:
   - name: rookery
     rules:
+      # `increase` misses what a counter had at its first scrape. So for a node that is younger than the window, the rules take the counter
+      # itself. These three do that also for a series that an older node has begun within the window.
+      - record: rookery:function_failures:increase5m
+        expr: |
+          (rookery_function_failures_total and on (job, instance) rookery_uptime_seconds < 300)
+          or (rookery_function_failures_total unless rookery_function_failures_total offset 5m
+            and on (job, instance) rookery_uptime_seconds offset 5m)
+          or increase(rookery_function_failures_total[5m])
+      - record: rookery:webhook_attempts:increase15m
+        expr: |
+          (rookery_webhook_attempts_total and on (job, instance) rookery_uptime_seconds < 900)
+          or (rookery_webhook_attempts_total unless rookery_webhook_attempts_total offset 15m
+            and on (job, instance) rookery_uptime_seconds offset 15m)
+          or increase(rookery_webhook_attempts_total[15m])
+      - record: rookery:tickets_matched:increase10m
+        expr: |
+          (rookery_ticket_wait_seconds_count and on (job, instance) rookery_uptime_seconds < 600)
+          or (rookery_ticket_wait_seconds_count unless rookery_ticket_wait_seconds_count offset 10m
+            and on (job, instance) rookery_uptime_seconds offset 10m)
+          or increase(rookery_ticket_wait_seconds_count[10m])
       - alert: RookeryNodeDown
         expr: up{job=~".*rookery.*"} == 0
         for: 30s
@@ -27,7 +47,11 @@ groups:
           summary: "{{ $labels.instance }} cannot reach its database, or it takes no writes"
           action: "Zones, named and stored matches stand still after 10 s, the others play on. New accounts, matches, queues, worlds and stored chat are refused until it is back: look at the database."
       - alert: RookeryStoreWritesLost
-        expr: sum by (job) (increase(rookery_store_writes_lost_total[1h])) > 0
+        expr: |
+          sum by (job) (
+            (rookery_store_writes_lost_total and on (job, instance) rookery_uptime_seconds < 3600)
+            or increase(rookery_store_writes_lost_total[1h])
+          ) > 0
         labels:
           severity: page
         annotations:
@@ -106,7 +130,11 @@ groups:
           summary: "a node of {{ $labels.job }} has shared content of more than a minute ago"
           action: "It compares with the database every 5 s: does that node reach it (rookery_store_up)? Matches on it read old values."
       - alert: RookeryMatchesLost
-        expr: sum by (job) (increase(rookery_matches_lost_total[5m])) > 0
+        expr: |
+          sum by (job) (
+            (rookery_matches_lost_total and on (job, instance) rookery_uptime_seconds < 300)
+            or increase(rookery_matches_lost_total[5m])
+          ) > 0
         labels:
           severity: page
         annotations:
@@ -152,6 +180,28 @@ groups:
         annotations:
           summary: "{{ $value }} parked matches are not resumed"
           action: "The nodes' logs say why `matches stay parked`."
+      - alert: RookeryMatchesNotParked
+        expr: |
+          sum by (job) (
+            (rookery_match_parkings_total{outcome="not_parked"} and on (job, instance) rookery_uptime_seconds < 900)
+            or increase(rookery_match_parkings_total{outcome="not_parked"}[15m])
+          ) > 0
+        labels:
+          severity: warn
+        annotations:
+          summary: "a stop did not park {{ $value | humanize }} matches"
+          action: "The log of that stop names them, and its exit code was 74 if any is lost. Raise drain.deadline, and stop no node while the database is away."
+      - alert: RookeryParkedMatchesExpired
+        expr: |
+          sum by (job) (
+            (rookery_match_parkings_total{outcome="expired"} and on (job, instance) rookery_uptime_seconds < 900)
+            or increase(rookery_match_parkings_total{outcome="expired"}[15m])
+          ) > 0
+        labels:
+          severity: warn
+        annotations:
+          summary: "{{ $value | humanize }} matches were parked for too long"
+          action: "No node resumed them within matches.parked_for, so they have ended. `rookery records` names them, with the reason parked_too_long."
       - alert: RookeryMatchesCannotWake
         expr: max by (job) (rookery_matches_unwakeable) > 0
         for: 2m
@@ -193,7 +243,11 @@ groups:
           summary: "{{ $value }} matches of {{ $labels.instance }} wait for room"
           action: "It took them over, and no node has the memory or mappings to run them. Nothing is lost yet: add a node."
       - alert: RookeryMatchesFailing
-        expr: sum by (job) (rate(rookery_matches_failed_total[5m])) > 0.1
+        expr: |
+          sum by (job) (
+            (rookery_matches_failed_total and on (job, instance) rookery_uptime_seconds < 300)
+            or increase(rookery_matches_failed_total[5m])
+          ) / 300 > 0.1
         for: 2m
         labels:
           severity: warn
@@ -233,7 +287,7 @@ groups:
           summary: "queue {{ $labels.queue }}: one player of twenty waits over a minute"
           action: "Few players, or a skill window that widens too slowly."
       - alert: RookeryQueueStands
-        expr: min_over_time(max by (job, queue) (rookery_tickets)[10m:1m]) >= 2 unless sum by (job, queue) (increase(rookery_ticket_wait_seconds_count[10m])) > 0
+        expr: min_over_time(max by (job, queue) (rookery_tickets)[10m:1m]) >= 2 unless sum by (job, queue) (rookery:tickets_matched:increase10m) > 0
         for: 5m
         labels:
           severity: warn
@@ -289,7 +343,11 @@ groups:
           summary: "{{ $labels.instance }}: the certificate has been missing or due for renewal for an hour"
           action: "rookery status has the authority's reason. Check DNS and ports 443 and 80, then send SIGHUP to try again."
       - alert: RookeryClientsRefused
-        expr: sum by (job, instance) (rate(rookery_connections_refused_total[5m])) > 0
+        expr: |
+          sum by (job, instance) (
+            (rookery_connections_refused_total and on (job, instance) rookery_uptime_seconds < 300)
+            or increase(rookery_connections_refused_total[5m])
+          ) > 0
         for: 2m
         labels:
           severity: page
@@ -307,9 +365,9 @@ groups:
       - alert: RookeryWebhooksRetried
         # The waits double, so one webhook alone is tried five times within two minutes.
         expr: |
-          sum by (job, endpoint) (increase(rookery_webhook_attempts_total{outcome="retried"}[15m])) > 4.5
-          and sum by (job, endpoint) (increase(rookery_webhook_attempts_total{outcome="retried"}[15m]))
-            > 0.2 * sum by (job, endpoint) (increase(rookery_webhook_attempts_total[15m]))
+          sum by (job, endpoint) (rookery:webhook_attempts:increase15m{outcome="retried"}) > 4.5
+          and sum by (job, endpoint) (rookery:webhook_attempts:increase15m{outcome="retried"})
+            > 0.2 * sum by (job, endpoint) (rookery:webhook_attempts:increase15m)
         for: 1m
         labels:
           severity: warn
@@ -317,7 +375,7 @@ groups:
           summary: "webhooks to {{ $labels.endpoint }} are not accepted, and are being retried"
           action: "`rookery job list --waiting` has its answers. Is the service up, and has it the same secret? Then `rookery job retry ID` sends one at once."
       - alert: RookeryFunctionsFail
-        expr: sum by (job, module) (increase(rookery_function_failures_total[5m])) > 4.5
+        expr: sum by (job, module) (rookery:function_failures:increase5m) > 4.5
         for: 1m
         labels:
           severity: warn

@@ -524,6 +524,7 @@ metrics! {
     );
     pub cut_off: IntGauge = gauge("rookery_cut_off", "1 while this node takes no players, because it hears none of the nodes that the database shows alive, or reaches neither the database nor a majority.");
     cpu_seconds: Counter = seconds("rookery_cpu_seconds_total", "Processor time that this node's process has used, in all threads.");
+    pub uptime: IntGauge = gauge("rookery_uptime_seconds", "How long ago this node opened its database and began to count.");
     pub processors: IntGauge = gauge("rookery_processors", "Processors that this node may use. A quota of its cgroup counts in whole ones.");
     pub memory_limit: IntGauge = gauge("rookery_memory_limit_bytes", "The memory that this node plans with (limits.memory); 0 if none is known.");
     pub memory_planned: IntGauge = gauge(

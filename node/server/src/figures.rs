@@ -1,6 +1,7 @@
 //! Metrics that are read when they are scraped, not counted as events happen.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use rookery_base::metrics::{MeshFigures, MeshLimit, Metrics};
 use rookery_cluster::roll::Standing;
@@ -16,7 +17,9 @@ pub(super) fn collect(parts: &Parts, metrics: &Metrics) {
     let (directory, leader) = (Arc::downgrade(&parts.directory), Arc::downgrade(&parts.leader));
     let processors = std::thread::available_parallelism().map_or(1, |count| count.get());
     metrics.processors.set(processors as i64);
+    let began = Instant::now();
     metrics.on_collect(move |metrics| {
+        metrics.uptime.set(began.elapsed().as_secs() as i64);
         metrics.cpu_used(process_cpu());
         let (Some(hub), Some(services)) = (hub.upgrade(), services.upgrade()) else {
             return;
