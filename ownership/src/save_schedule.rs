@@ -1,7 +1,7 @@
 //! When a match is saved: at most every `matches.store_every`, one save at a time, and only if an event has happened
 //! since the last save.
 //!
-//! Pure. No match waits for a save. A save that failed is followed by one with a newer state.
+//! Pure. No match waits for a save. A save that failed is followed soon by one with a newer state.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -11,6 +11,10 @@ const FAILED_FOR_MS: u64 = 10_000;
 
 /// The least time between two saves that are hurried.
 const HURRIED_EVERY_MS: u64 = 100;
+
+/// What a failure adds to the least pause between two saves. It doubles with each further failure in a row.
+const RETRY_FIRST_MS: u64 = 100;
+const RETRY_MAX_MS: u64 = 5_000;
 
 /// The schedule of one match.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,6 +29,8 @@ pub struct SaveSchedule {
     is_hurried: bool,
     /// No hurried save is due before this time.
     hurried_from_ms: u64,
+    /// Saves that have failed since the last one that was written.
+    failures: u8,
 }
 
 impl SaveSchedule {
@@ -37,6 +43,7 @@ impl SaveSchedule {
             under_way: None,
             is_hurried: false,
             hurried_from_ms: 0,
+            failures: 0,
         }
     }
 
@@ -51,6 +58,8 @@ impl SaveSchedule {
         let usual_ms = self.began_ms.map_or(0, |began_ms| began_ms + self.every_ms);
         let due_ms = if self.is_hurried {
             usual_ms.min(self.hurried_from_ms)
+        } else if let Some(doublings) = self.failures.checked_sub(1) {
+            usual_ms.min(self.hurried_from_ms + RETRY_MAX_MS.min(RETRY_FIRST_MS << doublings.min(16)))
         } else {
             usual_ms
         };
@@ -70,6 +79,7 @@ impl SaveSchedule {
     /// The match logic failed to save its state. It is asked again later.
     pub fn failed(&mut self, now_ms: u64) {
         self.postpone(now_ms, FAILED_FOR_MS);
+        self.failures = self.failures.saturating_add(1);
     }
 
     /// A save of the state after this event has begun.
@@ -100,12 +110,13 @@ impl SaveSchedule {
         (self.saved_event, self.under_way) = (0, self.under_way.and(Some(0)));
     }
 
-    /// The save has ended. If it was not written, another is due.
+    /// The save has ended. If it was not written, another is due after a short pause.
     pub fn ended(&mut self, written: bool) {
-        if let Some(event_no) = self.under_way.take()
-            && written
-        {
-            self.saved_event = self.saved_event.max(event_no);
+        let Some(event_no) = self.under_way.take() else { return };
+        if written {
+            (self.saved_event, self.failures) = (self.saved_event.max(event_no), 0);
+        } else {
+            self.failures = self.failures.saturating_add(1);
         }
     }
 }
@@ -165,8 +176,27 @@ mod tests {
     }
 
     #[test]
+    fn a_save_that_failed_is_repeated_soon_and_then_ever_less_often_until_one_is_written() {
+        let (mut saving, mut now_ms, mut pauses) = (SaveSchedule::new(60_000, 0), 0, Vec::new());
+        for written in [false; 300].into_iter().chain([true, false]) {
+            saving.began(now_ms, 1);
+            saving.ended(written);
+            let due_ms = saving.due_ms(2).unwrap();
+            pauses.push(due_ms - std::mem::replace(&mut now_ms, due_ms));
+        }
+        pauses.dedup();
+        assert_eq!(pauses, [200, 300, 500, 900, 1_700, 3_300, 5_100, 60_000, 200]);
+
+        // A large image keeps to its share of the store.
+        saving.began(now_ms, 1);
+        saving.postpone(now_ms, 8_000);
+        saving.ended(false);
+        assert_eq!(saving.due_ms(2), Some(now_ms + 8_200));
+    }
+
+    #[test]
     fn match_logic_that_cannot_say_its_state_is_not_asked_in_every_interval() {
-        for (every_ms, due_ms) in [(100, 10_050), (1_000, 10_050), (60_000, 60_050)] {
+        for (every_ms, due_ms) in [(100, 10_050), (1_000, 10_050), (60_000, 10_150)] {
             let mut saving = SaveSchedule::new(every_ms, 0);
             saving.failed(50);
             assert_eq!(saving.due_ms(1), Some(due_ms));

@@ -20,7 +20,7 @@ use super::executor::{Executor, ImageToSave};
 use super::room::LedgerWrite;
 
 /// States that wait. A match has only one save in progress. When the queue is full a state is refused, and the match is
-/// saved again an interval later.
+/// saved again after a pause.
 const WAITING_MAX: usize = 8_192;
 
 /// States in one transaction, and their bytes: on SQLite, other writers wait meanwhile.
