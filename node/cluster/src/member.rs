@@ -5,8 +5,7 @@
 //! [`Peers`](super::peers::Peers) does that.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -26,7 +25,8 @@ const TRUSTED_POLL: Duration = Duration::from_millis(50);
 /// This node as a member of its cluster.
 pub struct LocalMember {
     pub(super) context: Arc<NodeContext>,
-    joined: AtomicBool,
+    /// When it joined, by the context's clock.
+    joined_ms: OnceLock<u64>,
     /// Since when this node has reached neither the store nor a majority.
     pub(super) unsupported_since_ms: Mutex<Option<u64>>,
     region: Option<String>,
@@ -73,14 +73,14 @@ impl LocalMember {
             changed: watch::Sender::default(),
             region,
             context,
-            joined: AtomicBool::new(false),
+            joined_ms: OnceLock::new(),
             draining: Draining::default(),
         }
     }
 
     /// Marks this node as joined: another node answered, or none did within the time that the start allows.
     pub fn set_joined(&self) {
-        self.joined.store(true, Ordering::Release);
+        self.joined_ms.get_or_init(|| self.context.now_ms());
         self.changed.send_replace(());
     }
 
@@ -98,7 +98,16 @@ impl LocalMember {
     }
 
     pub fn is_joined(&self) -> bool {
-        self.joined.load(Ordering::Acquire)
+        self.joined_ms.get().is_some()
+    }
+
+    /// For how long this node has had both players and the store without a break.
+    pub fn serving_for_ms(&self) -> u64 {
+        let joined_for_ms = self
+            .joined_ms
+            .get()
+            .map_or(0, |at_ms| self.context.now_ms().saturating_sub(*at_ms));
+        joined_for_ms.min(self.context.store().steady_for_ms())
     }
 
     /// Whether this node is ordered to leave the cluster, and by when.

@@ -289,7 +289,7 @@ impl Parties {
                 Ok(None) => self.changes.add(players),
                 Err(_) => self.read_singly(&players).await,
             }
-            if Instant::now() >= sweep_at {
+            if Instant::now() >= sweep_at && self.matchmaker.paused_ms_ago().is_none() {
                 sweep_at = Instant::now() + SWEEP_EVERY;
                 self.sweep().await;
             }

@@ -118,7 +118,8 @@ served! {
     settle_scores_served spell_password_key_served start_family_on_served step_schedule_served submit_commits_served swap_owner_served
     sweep_audit_served sweep_board_served sweep_commit_keys_served sweep_content_served sweep_effects_served sweep_images_served
     sweep_inboxes_served sweep_jobs_served sweep_ledger_served sweep_lines_served sweep_matches_served sweep_nodes_served
-    sweep_old_tickets_served sweep_parties_served sweep_relations_served sweep_tickets_served sweep_tokens_served
+    sweep_old_tickets_served sweep_parties_served sweep_relations_served sweep_tickets_after_pause_served
+    sweep_tokens_served
     take_over_unleased_served tickets_of_served turn_jobs_served unlink_credentials_on_served use_tickets_served view_channel_served
     write_audit_served write_claim_served write_content_served write_off_served write_pin_served write_players_served
     change_mod_served change_modder_served erase_mod_rows_served join_mods_served joined_among_served put_mod_served remove_mod_versions_served

@@ -39,6 +39,9 @@ const SWEEP_EVERY: Duration = Duration::from_secs(1);
 /// Tickets of other queues are swept this long after they expired, so that those queues' own workers do it first.
 const OTHERS_LATE_MS: u64 = 60_000;
 
+/// After a start or an outage players have 30 s to come back, as for their seats. It takes up to two reports until the store knows of it.
+const BACK_WITHIN_MS: u64 = 40_000;
+
 /// The longest pause after matches of the queue failed to start.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
@@ -100,7 +103,7 @@ impl Matchmaker {
             let swept = self
                 .context
                 .store()
-                .sweep_tickets(None, queue.reserve_ms, OTHERS_LATE_MS)
+                .sweep_tickets_after_pause(None, queue.reserve_ms, OTHERS_LATE_MS, self.paused_ms_ago())
                 .await?;
             self.announce(&swept.iter().map(|(player, _)| *player).collect::<Vec<_>>());
             self.context.store().sweep_old_tickets().await?;
@@ -116,10 +119,19 @@ impl Matchmaker {
         self.form_now(queue, state).await
     }
 
+    /// How long ago this node started or got the store back, as long as players may still be on their way back.
+    pub(crate) fn paused_ms_ago(&self) -> Option<u64> {
+        Some(self.member.serving_for_ms()).filter(|for_ms| *for_ms < BACK_WITHIN_MS)
+    }
+
     /// Expires the queue's tickets whose time is over, and lets those wait again whose match was lost.
     pub(super) async fn sweep_due(&self, queue: &str) -> Result<(), StoreError> {
         let reserve_ms = self.context.config().queues.reserve.as_millis() as u64;
-        let swept = self.context.store().sweep_tickets(Some(queue), reserve_ms, 0).await?;
+        let swept = self
+            .context
+            .store()
+            .sweep_tickets_after_pause(Some(queue), reserve_ms, 0, self.paused_ms_ago())
+            .await?;
         if !swept.is_empty() {
             tracing::debug!(queue, swept = swept.len(), "tickets expired or were given back");
             self.announce(&swept.iter().map(|(player, _)| *player).collect::<Vec<_>>());

@@ -35,7 +35,9 @@ macro_rules! due {
                  - case when t.backfill_match = t.match_id then t.backfill_played else 0 end as came,
              cast(case when t.backfill_match = t.match_id
                            and (m.id is null or m.ended_at is not null or m.incarnation <> t.backfill_incarnation)
-                       then 1 else 0 end as bigint) as unseated
+                       then 1 else 0 end as bigint) as unseated,
+             c.now_ms - case when t.state = 'waiting' then nullif(t.seen_at, 0)
+                             when m.status = 'running' then t.matched_at end as since_ms
          from clock as c, tickets t left join matches m on m.id = t.match_id
          where t.queue = coalesce($1, t.queue)
              and ((t.state = 'waiting' and t.expires_at + $3 <= c.now_ms)
@@ -96,12 +98,24 @@ impl Store {
     /// Expires tickets that waited for too long or whose players did not join their match within `reserve_ms`, and requeues tickets
     /// whose match failed or was lost, in each case `late_ms` after it is due. Tickets whose players joined are deleted. `queue` limits
     /// this to one queue. Returns the players whose tickets expired or were requeued.
-    #[near]
     pub async fn sweep_tickets(
         &self,
         queue: Option<&str>,
         reserve_ms: u64,
         late_ms: u64,
+    ) -> Result<Vec<(PlayerId, SweepOutcome)>, StoreError> {
+        self.sweep_tickets_after_pause(queue, reserve_ms, late_ms, None).await
+    }
+
+    /// Does what [`Store::sweep_tickets`] does, in a cluster that may have served nobody until `paused_ms_ago`. No ticket expires whose
+    /// player was last seen or was matched before that: the player may still be on the way back.
+    #[near]
+    pub async fn sweep_tickets_after_pause(
+        &self,
+        queue: Option<&str>,
+        reserve_ms: u64,
+        late_ms: u64,
+        paused_ms_ago: Option<u64>,
     ) -> Result<Vec<(PlayerId, SweepOutcome)>, StoreError> {
         // Usually nothing is due, and reading is cheaper than a transaction.
         let due = self
@@ -112,7 +126,7 @@ impl Store {
         }
         self.write_by_clock("sweep_tickets", EXPIRY_PAUSE, async |transaction| {
             let due = transaction.rows(&DUE, args![queue, reserve_ms, late_ms]).await?;
-            sweep(transaction, &due).await
+            sweep(transaction, &due, paused_ms_ago).await
         })
         .await
     }
@@ -139,7 +153,11 @@ impl Store {
     }
 }
 
-async fn sweep(transaction: &mut Transaction, due: &[Row]) -> Result<Vec<(PlayerId, SweepOutcome)>, StoreError> {
+async fn sweep(
+    transaction: &mut Transaction,
+    due: &[Row],
+    paused_ms_ago: Option<u64>,
+) -> Result<Vec<(PlayerId, SweepOutcome)>, StoreError> {
     let (mut expired, mut requeued, mut used) = (Vec::new(), Vec::new(), Vec::new());
     let mut parties: BTreeMap<PartyId, usize> = BTreeMap::new();
     let mut swept = Vec::new();
@@ -156,7 +174,9 @@ async fn sweep(transaction: &mut Transaction, due: &[Row]) -> Result<Vec<(Player
             Some(MatchStatus::Failed | MatchStatus::Lost) => SweepOutcome::Requeued,
             None | Some(MatchStatus::Starting | MatchStatus::Running | MatchStatus::Ended) => SweepOutcome::Expired,
         };
+        let ages = row.get::<Option<i64>>("since_ms")?.zip(paused_ms_ago);
         match what {
+            SweepOutcome::Expired if ages.is_some_and(|(since_ms, ago_ms)| since_ms > ago_ms as i64) => continue,
             SweepOutcome::Expired => expired.push(id),
             SweepOutcome::Requeued => {
                 let party: Option<PartyId> = row.parse_opt("party")?;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rookery_tests::harness::{Account, Client, Encoding, eventually};
+use rookery_tests::harness::{Account, Client, Encoding, PATIENCE, SqlConnection, eventually};
 use serde_json::json;
 use sqlx::Connection as _;
 
@@ -115,4 +115,61 @@ async fn a_party_s_leader_hears_whom_the_queue_waits_for() {
         joined["absent"] == json!([ben.player()])
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tickets_that_wait_or_are_matched_outlast_a_stop_that_is_longer_than_their_time() {
+    let mut cluster = duels(1)
+        .set("queues.duel.max_players", 4)
+        .set("queues.duel.min_players", 4)
+        .start()
+        .await;
+    cluster.publish("duel").await;
+    let mut players = Vec::new();
+    for _ in 0..6 {
+        players.push(cluster.node(0).guest(Encoding::Json).await);
+    }
+    let party = players[0].ask("party.create", json!({})).await.unwrap();
+    players[1]
+        .ask("party.join", json!({"code": party["code"]}))
+        .await
+        .unwrap();
+    let waiting = queue(&players[0], "duel", json!({"mode": "rare"})).await;
+    let mut matched = String::new();
+    for player in &players[2..] {
+        matched = queue(player, "duel", json!({"mode": "usual"})).await;
+    }
+    hears(&players[5], "queue.matched", |_| true).await;
+    let mut database = SqlConnection::open(cluster.store_url()).await;
+    let running = "select count(*) from matches where status = 'running'";
+    eventually("their match runs", async || database.number(running).await == 1).await;
+    cluster.node_mut(0).terminate();
+    cluster.node_mut(0).exited(PATIENCE).await;
+    // The stop lasts 75 s. One player had closed the session before, and that ticket shows when a sweep has run.
+    let aging = format!(
+        "update tickets set created_at = created_at - 75000, seen_at = seen_at - 75000, expires_at = expires_at - 75000,
+             matched_at = matched_at - 75000;
+         update party_members set seen_at = seen_at - 75000;
+         update matches set started_at = started_at - 75000;
+         update tickets set state = 'waiting', match_id = null, seen_at = 0 where player = '{}'",
+        players[2].player()
+    );
+    database.run(&aging).await;
+
+    cluster.restart(0).await;
+    let expired = "select count(*) from tickets where state = 'expired'";
+    eventually("the tickets are swept", async || database.number(expired).await > 0).await;
+    assert_eq!(database.number(expired).await, 1);
+    for (player, ticket) in [(0, &waiting), (5, &matched)] {
+        let back = json!({"resume": {"token": players[player].opened()["resume_token"]}});
+        let back = Client::open_with(cluster.node(0).client_address(), Encoding::Json, back).await;
+        back.ask("queue.status", json!({"ticket": ticket})).await.unwrap();
+        let renewed = format!(
+            "select count(*) from tickets where id = '{waiting}' and expires_at > seen_at + 15000 and seen_at > created_at + 75000"
+        );
+        eventually("the stop does not count against the party's ticket", async || {
+            database.number(&renewed).await == 1
+        })
+        .await;
+    }
 }
