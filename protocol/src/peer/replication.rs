@@ -149,6 +149,9 @@ pub struct RoomState {
     /// The players of the newest seats. If the owner dies before the database has them, they find their match through its backup.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub newest: Vec<crate::PlayerId>,
+    /// The match's time until which no grace period ends, because the match was parked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seats_held_until_ms: Option<u64>,
 }
 
 /// Part of an encoded [`Replication`] that is too large to be sent between small ones. The pieces of a sender follow each other.

@@ -228,6 +228,14 @@ impl Match {
         self.state == State::Running
     }
 
+    /// Does what [`Match::encode_part`] does, and adds the note that [`HostPart::take_seat_hold`] reads.
+    pub fn encode_part_with_hold(&mut self, ring: IncludeRing, seats_held_until_ms: Option<u64>) -> Bytes {
+        self.host().part.seats_held_until_ms = seats_held_until_ms.and_then(std::num::NonZeroU64::new);
+        let bytes = self.encode_part(ring);
+        self.host().part.seats_held_until_ms = None;
+        bytes
+    }
+
     /// Encodes the host's part. Leave the ring out where the match continues as a new incarnation: its output numbers
     /// start above all that are in the ring.
     pub fn encode_part(&mut self, ring: IncludeRing) -> Bytes {

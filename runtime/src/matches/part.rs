@@ -8,6 +8,7 @@
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -200,6 +201,9 @@ pub struct HostPart {
     pub(crate) takes_short_forms: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) nap: Option<Box<Nap>>,
+    /// A note for the next owner, which only an encoded part has: see [`HostPart::take_seat_hold`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) seats_held_until_ms: Option<NonZeroU64>,
 }
 
 impl HostPart {
@@ -238,6 +242,7 @@ impl HostPart {
             tells_rows_apart: true,
             takes_short_forms: true,
             nap: None,
+            seats_held_until_ms: None,
             start,
         }
     }
@@ -267,6 +272,11 @@ impl HostPart {
             self.ring = Ring::starting_after(self.last_seq());
         }
         self
+    }
+
+    /// Removes the note of the match's time until which no grace period ends. It follows from no event, so no running match has it.
+    pub fn take_seat_hold(&mut self) -> Option<u64> {
+        self.seats_held_until_ms.take().map(NonZeroU64::get)
     }
 
     /// Encodes the whole part, for snapshots and for other nodes.

@@ -91,6 +91,10 @@ pub(super) enum EachMatch {
     Save {
         begun: mpsc::UnboundedSender<()>,
     },
+    /// Name the match if it is saved, and the store has not confirmed its last event.
+    FindUnsaved {
+        found: mpsc::UnboundedSender<MatchId>,
+    },
     /// The node drains, and all others may do so too: end no grace period.
     HoldSeats,
     /// The node stops: suspend the match, and name it with the number of its people if it is to be parked.

@@ -1,5 +1,6 @@
 //! The requests by which a node parks the matches of its threads or puts them to sleep, and continues such matches.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -26,6 +27,17 @@ impl Executor {
         let mut all = Vec::new();
         while let Some(one) = named.recv().await {
             all.push(one);
+        }
+        all
+    }
+
+    /// The saved matches of which the store has not confirmed the last event.
+    pub async fn unsaved(&self) -> BTreeSet<MatchId> {
+        let (found, mut named) = mpsc::unbounded_channel();
+        self.send_all(EachMatch::FindUnsaved { found });
+        let mut all = BTreeSet::new();
+        while let Some(one) = named.recv().await {
+            all.insert(one);
         }
         all
     }

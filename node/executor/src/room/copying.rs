@@ -32,12 +32,13 @@ pub(super) struct Copying {
     is_tape_due: bool,
 }
 
-/// A room's last save, end and last upgrade, which its backup gets beside the match and the streams.
+/// A room's last save, end, last upgrade and hold of seats, which its backup gets beside the match and the streams.
 #[derive(Clone, Copy)]
 pub(super) struct Progress<'a> {
     pub(super) saved_event: u64,
     pub(super) end: Option<&'a MatchEnd>,
     pub(super) upgrade: Option<&'a LastUpgrade>,
+    pub(super) seats_held_until_ms: Option<u64>,
 }
 
 impl Copying {
@@ -149,6 +150,7 @@ fn state_of(part: &HostPart, streams: &Streams, progress: Progress<'_>) -> Arc<R
         saved_event: progress.saved_event,
         over: progress.end.map(MatchEnd::over),
         newest: newest_players(part),
+        seats_held_until_ms: progress.seats_held_until_ms,
         upgrade: progress.upgrade.cloned().map(Box::new),
     })
 }

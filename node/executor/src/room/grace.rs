@@ -21,7 +21,7 @@ pub(super) const RECLAIMED_WITHIN_MS: u64 = 10_000;
 
 /// The time for players to come back to a parked match, whatever the grace period. After a long stop clients try every 8 s, browsers add
 /// up to 5 s, and a load balancer takes some more to notice the node.
-const SEATS_HELD_MS: u64 = 30_000;
+pub(super) const SEATS_HELD_MS: u64 = 30_000;
 
 /// The deadlines of one match.
 #[derive(Debug)]
@@ -29,6 +29,8 @@ pub(super) struct Grace {
     grace_ms: u64,
     /// No grace period ends before this time.
     held_until_ms: u64,
+    /// The hold after a parking, which passes to the next owner. That of a drain stays with its node.
+    lasting_hold_ms: Option<u64>,
     /// Seats that no gateway has reclaimed by then are marked away: their gateways are gone, or have forgotten them.
     reclaim_by_ms: Option<u64>,
     /// Since when no player has been seated, present or away.
@@ -42,6 +44,7 @@ impl Grace {
         Self {
             grace_ms: grace_ms(game),
             held_until_ms: 0,
+            lasting_hold_ms: None,
             reclaim_by_ms: None,
             empty_since_ms: (game.part().nap()).map_or(Some(game.part().now_ms()), |nap| nap.empty_since_ms),
             empty_after_ms: empty_after_ms(game, config),
@@ -89,6 +92,17 @@ impl Grace {
     pub(super) fn hold(&mut self, now_ms: u64) -> u64 {
         self.held_until_ms = now_ms + SEATS_HELD_MS;
         self.held_until_ms
+    }
+
+    /// Lets no grace period end before this time, on any owner.
+    pub(super) fn hold_lastingly(&mut self, until_ms: u64) {
+        self.held_until_ms = self.held_until_ms.max(until_ms);
+        self.lasting_hold_ms = Some(until_ms);
+    }
+
+    /// Until when the next owner must hold the seats; none once that time has passed.
+    pub(super) fn lasting_hold_ms(&self, part: &HostPart) -> Option<u64> {
+        self.lasting_hold_ms.filter(|until_ms| *until_ms > part.now_ms())
     }
 
     /// The match has resumed here, and gateways must say which seats they serve.

@@ -149,13 +149,14 @@ impl Ledger {
         game: &mut Match,
         config: &RoomConfig,
         end: Option<&MatchEnd>,
+        seats_held_until_ms: Option<u64>,
     ) -> Option<Arc<LedgerWrite>> {
         self.due_ms(game, config).filter(|due_ms| *due_ms <= now_ms)?;
         if let Some(under_way) = &mut self.under_way {
             under_way.retry_at_ms = None;
             return Some(Arc::clone(&under_way.write));
         }
-        let journal = self.journal.cut(now_ms, game, config, end);
+        let journal = self.journal.cut(now_ms, game, config, end, seats_held_until_ms);
         let part = game.part();
         let receipts = (end.is_some() && !self.has_written_receipts).then(|| {
             self.has_written_receipts = true;
@@ -191,6 +192,12 @@ impl Ledger {
             }
             (_, None) => {}
         }
+    }
+
+    /// Whether the zone has events that the store has not confirmed.
+    pub(super) fn lacks_events(&self, game: &Match) -> bool {
+        let is_writing = (self.under_way.as_ref()).is_some_and(|under_way| under_way.write.journal.is_some());
+        is_writing || self.journal.lacks_events(game)
     }
 
     /// Since when the write that is under way has waited for the store.

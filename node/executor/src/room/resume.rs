@@ -22,7 +22,7 @@ use rookery_runtime::wasm::Module;
 
 use super::blame::Blame;
 use super::copying::Progress;
-use super::grace::Grace;
+use super::grace::{Grace, SEATS_HELD_MS};
 use super::lifecycle::Lifecycle;
 use super::retries::Retries;
 use super::saving::Saving;
@@ -76,13 +76,13 @@ impl Room {
 
     /// Takes the room's changes since the last call, with their number of events.
     pub fn take_changes(&mut self, now_ms: u64) -> Option<(u64, Changes)> {
-        let progress = progress_of(&self.life, &self.saving, &self.upgrade_watch);
+        let progress = progress_of(&self.life, &self.saving, &self.upgrade_watch, self.lasting_hold_ms());
         (self.copying).take_changes(now_ms, &mut self.game, &mut self.streams, progress)
     }
 
     /// The whole room as it is now; none if the match has no history.
     pub fn capture_room(&mut self, now_ms: u64) -> Option<CapturedRoom> {
-        let progress = progress_of(&self.life, &self.saving, &self.upgrade_watch);
+        let progress = progress_of(&self.life, &self.saving, &self.upgrade_watch, self.lasting_hold_ms());
         self.copying.capture(now_ms, &mut self.game, &self.streams, progress)
     }
 
@@ -128,6 +128,7 @@ impl Room {
             ..Self::new(game, config)
         };
         room.inputs.inherit(failed_inputs);
+        room.continue_hold(now_ms, state.seats_held_until_ms);
         room.life.resume(why);
         match state.over.clone() {
             Some(Over::Ended { result, .. }) => room.finish(now_ms, MatchEnd::Ended { outcome: result }, out),
@@ -181,9 +182,10 @@ impl Room {
         }
         self.apply(now_ms, Event::Save, out);
         let state = self.applied.saved.take()?;
+        let held_until_ms = self.lasting_hold_ms();
         Some(HandedRoom {
             state,
-            part: self.game.encode_part(IncludeRing::Yes),
+            part: self.game.encode_part_with_hold(IncludeRing::Yes, held_until_ms),
             streams: self.streams.iter().map(Stream::hand_over).collect(),
         })
     }
@@ -234,9 +236,23 @@ impl Room {
         self.streams.keep_outputs_until(self.grace.hold(now_ms));
     }
 
+    /// Holds the seats until this time, if any, and has every copy and save of the match say so.
+    pub(crate) fn continue_hold(&mut self, now_ms: u64, until_ms: Option<u64>) {
+        let Some(until_ms) = until_ms.map(|until_ms| until_ms.min(now_ms + SEATS_HELD_MS)) else {
+            return;
+        };
+        self.grace.hold_lastingly(until_ms);
+        self.streams.keep_outputs_until(until_ms);
+        self.saving.note_seat_hold(until_ms);
+    }
+
+    pub(super) fn lasting_hold_ms(&self) -> Option<u64> {
+        self.grace.lasting_hold_ms(self.game.part())
+    }
+
     /// Continues a parked match with the inputs that waited, in place of [`Room::release`].
     pub(crate) fn unpark(&mut self, now_ms: u64, inputs: &[UpBody], out: &mut Vec<RoomEffect>) {
-        self.hold_seats(now_ms);
+        self.continue_hold(now_ms, Some(now_ms + SEATS_HELD_MS));
         if self.saving.schedule().is_some() {
             // The logic of a saved match may rely on this signal to notice that the wall clock has run on.
             self.life.resume(Resumption::Restored);
@@ -406,8 +422,14 @@ impl Room {
     }
 }
 
-fn progress_of<'a>(life: &'a Lifecycle, saving: &Saving, watch: &'a UpgradeWatch) -> Progress<'a> {
+fn progress_of<'a>(
+    life: &'a Lifecycle,
+    saving: &Saving,
+    watch: &'a UpgradeWatch,
+    seats_held_until_ms: Option<u64>,
+) -> Progress<'a> {
     Progress {
+        seats_held_until_ms,
         saved_event: saving.schedule().map_or(0, SaveSchedule::saved_event),
         end: life.end(),
         upgrade: watch.last(),

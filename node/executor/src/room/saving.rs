@@ -60,6 +60,8 @@ struct SaveMode {
     /// Set while images are stored.
     retry: Option<Retry>,
     began_ms: u64,
+    /// Until when the match's seats are held, which each save notes for the next owner.
+    seats_held_until_ms: Option<u64>,
 }
 
 /// When `save` is called again.
@@ -100,7 +102,7 @@ impl SaveMode {
 pub(super) struct Saving {
     /// None if the match is never saved.
     schedule: Option<SaveSchedule>,
-    /// None before the first save.
+    /// None before the first save or hold of seats.
     mode: Option<Box<SaveMode>>,
     repeats: Repeats,
 }
@@ -176,7 +178,7 @@ impl Saving {
                 self.mode().use_images(now_ms, game.part().start().digest, &why);
                 if let Ok(state) = state {
                     // For the record of the match, and for versions that read no images.
-                    out.push(RoomEffect::SaveBeside(saved_state(game, state)));
+                    out.push(RoomEffect::SaveBeside(self.saved_state(game, state)));
                 }
                 self.store_image(now_ms, game, config, image, out);
             }
@@ -196,7 +198,7 @@ impl Saving {
         let slow_ms = if took > SLOW_SAVE { took.as_millis() as u64 } else { 0 };
         self.mode().use_states();
         self.begin(now_ms, game.part(), slow_ms * TIME_PER_SAVE_TIME);
-        out.push(RoomEffect::Save(saved_state(game, state)));
+        out.push(RoomEffect::Save(self.saved_state(game, state)));
     }
 
     pub(super) fn store_image(
@@ -208,7 +210,7 @@ impl Saving {
         out: &mut Vec<RoomEffect>,
     ) {
         self.begin(now_ms, game.part(), pause_ms(&image, config));
-        let (event, part) = (game.part().event_no(), game.encode_part(IncludeRing::No));
+        let (event, part) = (game.part().event_no(), self.encode_part(game));
         out.push(RoomEffect::SaveImage(Box::new(SavedImage { event, image, part })));
     }
 
@@ -216,7 +218,7 @@ impl Saving {
     pub(super) fn store_final(&mut self, now_ms: u64, game: &mut Match, state: Bytes, out: &mut Vec<RoomEffect>) {
         if let Some(schedule) = &mut self.schedule {
             schedule.began(now_ms, game.part().event_no());
-            out.push(RoomEffect::Save(saved_state(game, state)));
+            out.push(RoomEffect::Save(self.saved_state(game, state)));
         }
     }
 
@@ -277,6 +279,23 @@ impl Saving {
         out.extend(before.map(|before| RoomEffect::Forget { before }));
     }
 
+    pub(super) fn note_seat_hold(&mut self, until_ms: u64) {
+        if self.schedule.is_some() {
+            self.mode().seats_held_until_ms = Some(until_ms);
+        }
+    }
+
+    fn saved_state(&self, game: &mut Match, state: Bytes) -> Box<SavedState> {
+        let (event, part) = (game.part().event_no(), self.encode_part(game));
+        Box::new(SavedState { event, state, part })
+    }
+
+    fn encode_part(&self, game: &mut Match) -> Bytes {
+        let held_until_ms = self.mode.as_ref().and_then(|mode| mode.seats_held_until_ms);
+        let held_until_ms = held_until_ms.filter(|until_ms| *until_ms > game.part().now_ms());
+        game.encode_part_with_hold(IncludeRing::No, held_until_ms)
+    }
+
     fn mode(&mut self) -> &mut SaveMode {
         self.mode.get_or_insert_default()
     }
@@ -289,11 +308,6 @@ pub(super) fn take_image(game: &mut Match) -> Option<Image> {
     }
     game.renew_base();
     game.history()?.image().cloned()
-}
-
-fn saved_state(game: &mut Match, state: Bytes) -> Box<SavedState> {
-    let (event, part) = (game.part().event_no(), game.encode_part(IncludeRing::No));
-    Box::new(SavedState { event, state, part })
 }
 
 /// How long this image uses up the match's share of the store.

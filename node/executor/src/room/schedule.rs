@@ -264,6 +264,14 @@ impl Room {
         }
     }
 
+    /// Whether the match is saved, and the store has not confirmed its last event.
+    pub(crate) fn has_unsaved_events(&self) -> bool {
+        let (part, zone) = (self.game.part(), self.zone.as_ref());
+        let saves = self.saving.running_schedule(part);
+        saves.is_some_and(|saves| saves.saved_event() < part.event_no())
+            || zone.is_some_and(|zone| zone.ledger.lacks_events(&self.game))
+    }
+
     /// Stores an image before the node stops, unless the last save was one. It also holds what `save` leaves out.
     pub fn save_last_image(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         if self.saving.running_schedule(self.game.part()).is_some() && !self.saving.uses_images() {

@@ -106,11 +106,12 @@ impl Room {
 
     /// The write of a zone that is due. Its result goes to [`Room::written`].
     pub fn take_write(&mut self, now_ms: u64) -> Option<Arc<LedgerWrite>> {
+        let held_until_ms = self.lasting_hold_ms();
         let zone = self
             .zone
             .as_mut()
             .filter(|zone| self.life.is_open() && !zone.is_given_up)?;
-        let write = (zone.ledger).take_write(now_ms, &mut self.game, &self.config, self.life.end())?;
+        let write = (zone.ledger).take_write(now_ms, &mut self.game, &self.config, self.life.end(), held_until_ms)?;
         self.waiting.watch(now_ms);
         Some(write)
     }

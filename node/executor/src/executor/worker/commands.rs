@@ -118,6 +118,11 @@ impl Worker {
                     let _ = begun.send(());
                 }
             }
+            EachMatch::FindUnsaved { found } => {
+                if let Some(room) = self.open_room(slot).filter(|room| room.has_unsaved_events()) {
+                    let _ = found.send(room.id());
+                }
+            }
             EachMatch::Suspend { found } => {
                 if let Some(to_park) = self.suspend(slot) {
                     let _ = found.send(to_park);
@@ -507,7 +512,7 @@ impl Worker {
         }
         let name = origin.start().module.clone();
         let mut from_image = None;
-        let (part, load) = match origin {
+        let (mut part, load) = match origin {
             Origin::Copy {
                 rebuilt,
                 now_ms,
@@ -550,7 +555,7 @@ impl Worker {
                 (part, Some((why, saved_by, state, streams)))
             }
         };
-        let is_from_image = from_image.is_some();
+        let (is_from_image, held_until_ms) = (from_image.is_some(), part.take_seat_hold());
         let meter = Meter::of(tenancy.as_ref());
         let game = match from_image {
             Some(image) => Match::from_base(&module, part, Some(image)),
@@ -567,7 +572,9 @@ impl Worker {
             Refusal::new(ErrorCode::ModuleInvalid, "the match could not be created").with("reason", failure.message)
         })?;
         let now_ms = game.part().now_ms();
-        let slot = self.add_new(Room::new(game, config), now_ms, metrics, tenancy);
+        let mut room = Room::new(game, config);
+        room.continue_hold(now_ms, held_until_ms);
+        let slot = self.add_new(room, now_ms, metrics, tenancy);
         let started = self
             .finish_and_step(slot, |room, now_ms, out| match load {
                 None if is_from_image => {

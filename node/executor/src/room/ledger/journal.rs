@@ -66,6 +66,7 @@ impl Journal {
         game: &mut Match,
         config: &RoomConfig,
         end: Option<&MatchEnd>,
+        seats_held_until_ms: Option<u64>,
     ) -> Option<JournalWrite> {
         if !self.lacks_events(game) {
             return None;
@@ -79,6 +80,7 @@ impl Journal {
                 over: end.map(MatchEnd::over),
                 upgrade: None,
                 newest: Vec::new(),
+                seats_held_until_ms,
             })
         };
         let may_base_ms = self.base_at_ms + self.base_bytes as u64 * 1_000 / config.image_bytes_per_s.max(1);

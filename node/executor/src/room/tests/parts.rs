@@ -138,6 +138,7 @@ fn copying_sends_the_rooms_state_only_after_a_change_and_knows_the_oldest_releas
         saved_event: 0,
         end: None,
         upgrade: None,
+        seats_held_until_ms: None,
     };
     let mut take = |copying: &mut Copying, game: &mut Match| {
         let changes = copying.take_changes(0, game, &mut streams, progress);
