@@ -65,6 +65,7 @@ mod cluster {
     mod sprint;
     mod starting;
     mod steps;
+    mod stopping;
     mod store_faults;
     mod stored;
     mod stranded;

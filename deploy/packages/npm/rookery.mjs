@@ -19,15 +19,12 @@ function binary() {
   }
 }
 
-// In a group of its own, so that Ctrl-C reaches it once: a node takes a second signal as the order to stop without draining. On Windows the
+// In a group of its own, so that it gets signals only from here. npm repeats them, which a node takes for one stop. On Windows the
 // console tells the child itself, and `kill` would end it at once. There this process only has to stay until the child has ended.
 const child = spawn(binary(), process.argv.slice(2), { stdio: "inherit", detached: !isWindows });
-let signalledMs = -Infinity;
 for (const signal of /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGBREAK"])) {
   process.on(signal, () => {
-    // npm passes on what the terminal has sent here too.
-    if (!isWindows && performance.now() - signalledMs > 100) child.kill(signal);
-    signalledMs = performance.now();
+    if (!isWindows) child.kill(signal);
   });
 }
 child.on("error", (error) => {

@@ -301,7 +301,13 @@ impl Operations for Operator {
                     let mut members = report.members.iter();
                     members.find(|reported| reported.peer.life() == member.peer.life())
                 });
+                let stop = member.facts.get(rookery_cluster::facts::STOP);
+                let stop = stop.map(|fact| crate::ops::view::StopView::of_fact(fact));
+                if name == self.parts.context.local().name.as_str() && stop.as_ref().is_some_and(|stop| stop.done) {
+                    self.parts.member.draining().set_reader(false);
+                }
                 NodeView {
+                    stop,
                     name: name.into(),
                     generation: member.peer.generation,
                     state: member.state.as_str().into(),
@@ -910,6 +916,9 @@ impl Operations for Operator {
             let member = member.filter(is_there).ok_or_else(unknown)?;
             life_of(&member.peer).ok_or_else(unknown)?
         };
+        if request.waits && life == *local {
+            member.draining().set_reader(true);
+        }
         let default_ms = context.config().drain.deadline.as_millis() as u64;
         let longest_ms = DEADLINE_MAX.as_millis() as u64;
         let deadline_ms = request.deadline_ms.unwrap_or(default_ms).min(longest_ms);

@@ -1,7 +1,7 @@
 //! The commands of the `rookery` binary. Each command is a file; this one parses the command line and maps errors to exit codes.
 //!
 //! A command prints its result on stdout. Errors go to stderr and say what to do. The exit code is 0 for success, 64
-//! for wrong usage or configuration, and 1 for all other errors.
+//! for wrong usage or configuration, 74 for a stop that loses matches, and 1 for all other errors.
 
 mod audit;
 mod building;
@@ -195,6 +195,9 @@ fn report(error: &anyhow::Error) {
 }
 
 fn exit_code(error: &anyhow::Error) -> u8 {
+    if error.is::<rookery_hosting::losses::Losses>() {
+        return exit::EXIT_MATCHES_LOST;
+    }
     let is_usage = error.is::<Faults>()
         || error.is::<LevelError>()
         || error.is::<operator::BadUrl>()

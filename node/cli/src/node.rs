@@ -1,6 +1,7 @@
 //! `rookery node`: runs a node in this process, from the configuration to the exit code. The node itself is in `rookery_server`.
 
 mod forget;
+mod orders;
 mod reload;
 
 use std::process::ExitCode;
@@ -15,10 +16,10 @@ use rookery_platform::process::start_again;
 use rookery_platform::signals::{Signal, Signals};
 use rookery_server::Addresses;
 use rookery_tools::console::{ready_line, say};
-use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::{info, warn};
 
+use self::orders::{Order, Orders};
 use super::config::FileOption;
 use super::development;
 use super::log_options::LogOptions;
@@ -26,7 +27,7 @@ use super::log_options::LogOptions;
 /// How long a drained node may take to stop: it saves its last states and leaves the cluster.
 const STOP_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// How long a node may take to close its files if it must stop at once.
+/// How long a node may take to close its files if it is stopped before it is ready.
 const STOP_AT_ONCE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long blocking tasks (a statement, a compilation) may delay the exit after everything else has stopped.
 pub(super) const BLOCKED_TASKS_TIMEOUT: Duration = Duration::from_millis(500);
@@ -165,77 +166,38 @@ async fn run(config: Config, sources: Sources, exit_with_stdin: bool) -> anyhow:
     let is_ready = AtomicBool::new(false);
     let mut orders = Orders::listen(exit_with_stdin)?;
     let graceful_within = config.drain.deadline + STOP_TIMEOUT;
-    let parks = !config.matches.parked_for.is_zero();
     let ready = |addresses: &Addresses| {
         is_ready.store(true, Ordering::Release);
         say(ready_line(addresses));
     };
     let mut node = std::pin::pin!(rookery_server::run(config, ready, node_orders.clone()));
-    let within = tokio::select! {
-        // The node ended by itself: it could not start, or a vital task failed.
+    let order = tokio::select! {
+        // The node ended by itself: it could not start, it was drained, or a vital task failed.
         ended = &mut node => return ended,
-        order = orders.next() => match order {
-            // A node that is not ready yet has nothing to hand over.
-            Order::Stop if is_ready.load(Ordering::Acquire) => {
-                node_orders.drain.cancel();
-                graceful_within
-            }
-            Order::StopAtOnce | Order::Stop => {
-                node_orders.end.cancel();
-                if parks && is_ready.load(Ordering::Acquire) { graceful_within } else { STOP_AT_ONCE_TIMEOUT }
-            }
-        },
+        order = orders.first() => order,
+    };
+    // A node that is not ready yet has nothing to hand over.
+    let has_matches = || is_ready.load(Ordering::Acquire);
+    match order {
+        Order::Stop if has_matches() => node_orders.drain.cancel(),
+        Order::StopAtOnce | Order::Stop => node_orders.end.cancel(),
+    }
+    let within = if has_matches() {
+        graceful_within
+    } else {
+        STOP_AT_ONCE_TIMEOUT
     };
     info!("stopping");
     tokio::select! {
-        ended = &mut node => ended,
-        _ = orders.next() => Ok(()),
+        ended = &mut node => return ended,
+        () = orders.second(&node_orders.end) => warn!("a second signal: the node ends at once"),
         () = tokio::time::sleep(within) => {
             warn!(within_ms = within.as_millis() as u64, "the node did not stop in time; ending it");
-            Ok(())
         }
     }
-}
-
-/// A signal to this process.
-enum Order {
-    /// SIGINT, or the parent process is gone: park the matches and stop, without a drain.
-    StopAtOnce,
-    /// SIGTERM: drain, then stop. Another signal stops the node at once.
-    Stop,
-}
-
-struct Orders {
-    signals: Signals,
-    /// It is an order once.
-    parent_gone: CancellationToken,
-}
-
-impl Orders {
-    fn listen(exit_with_stdin: bool) -> std::io::Result<Self> {
-        let parent_gone = CancellationToken::new();
-        if exit_with_stdin {
-            let gone = parent_gone.clone();
-            // A blocking read cannot be cancelled. It has its own thread, so that it does not keep the runtime from ending.
-            let watch = move || {
-                let _ = std::io::copy(&mut std::io::stdin().lock(), &mut std::io::sink());
-                gone.cancel();
-            };
-            std::thread::Builder::new().name("parent".into()).spawn(watch)?;
-        }
-        Ok(Self {
-            signals: Signals::listen(&[Signal::Interrupt, Signal::Terminate])?,
-            parent_gone,
-        })
+    if !has_matches() {
+        return Ok(());
     }
-
-    async fn next(&mut self) -> Order {
-        tokio::select! {
-            signal = self.signals.next() => if signal == Signal::Terminate { Order::Stop } else { Order::StopAtOnce },
-            () = self.parent_gone.cancelled() => {
-                self.parent_gone = CancellationToken::new();
-                Order::StopAtOnce
-            }
-        }
-    }
+    node_orders.abort.cancel();
+    node.await
 }

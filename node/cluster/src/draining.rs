@@ -17,6 +17,8 @@ pub struct Draining {
     /// The time allowed, and when it ends. None while the node is not ordered to drain.
     ordered: watch::Sender<Option<(Duration, Instant)>>,
     done: CancellationToken,
+    /// A command waits to read from this node how its stop has gone.
+    has_reader: watch::Sender<bool>,
 }
 
 impl Default for Draining {
@@ -24,6 +26,7 @@ impl Default for Draining {
         Self {
             ordered: watch::Sender::new(None),
             done: CancellationToken::new(),
+            has_reader: watch::Sender::new(false),
         }
     }
 }
@@ -55,6 +58,16 @@ impl Draining {
     /// The deadline of the drain, if one is ordered.
     pub fn until(&self) -> Option<Instant> {
         self.ordered.borrow().map(|(_, until)| until)
+    }
+
+    /// Notes whether a command still waits to read from this node how its stop has gone.
+    pub fn set_reader(&self, has_reader: bool) {
+        self.has_reader.send_replace(has_reader);
+    }
+
+    /// Waits until no command waits for that.
+    pub async fn outcome_read(&self) {
+        let _ = self.has_reader.subscribe().wait_for(|has_reader| !has_reader).await;
     }
 
     /// Marks draining as finished.

@@ -44,6 +44,11 @@ pub const ROLL: &str = "roll";
 pub const ROLL_FINE: &str = "fine";
 pub const ROLL_OVERDUE: &str = "overdue";
 
+/// How its stop has gone: [`STOP_UNDER_WAY`], [`STOP_CLEAN`], or a sentence that names the matches which it loses.
+pub const STOP: &str = "stop";
+pub const STOP_UNDER_WAY: &str = "?";
+pub const STOP_CLEAN: &str = "ok";
+
 /// The modules that fit into one fact. Of a node that has more, the others count as not compiled.
 const MODULES_MAX: usize = 100;
 

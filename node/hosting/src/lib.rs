@@ -12,6 +12,7 @@ mod forgetting;
 pub mod list;
 pub mod locate;
 pub mod logs;
+pub mod losses;
 mod lost;
 pub mod mail;
 pub mod matches;

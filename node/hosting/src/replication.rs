@@ -151,6 +151,13 @@ impl Replicator {
         self.unstarted.lock().len()
     }
 
+    /// The copies that are to become matches here: they have asked the store for that, or wait for room.
+    pub(crate) fn claiming(&self) -> Vec<MatchId> {
+        let mut ids = self.rows.claims();
+        ids.extend(self.unstarted.lock().keys());
+        ids
+    }
+
     /// How many copies have asked the store to become matches here. None begins to ask after the fence is sealed.
     pub(crate) fn check_claims(&self) -> usize {
         let _no_step_runs = self.copies.lock();

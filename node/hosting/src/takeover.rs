@@ -196,11 +196,16 @@ async fn restore(matches: &Arc<Matches>, taken: Vec<MatchRow>) {
 /// them over at once.
 #[boxed]
 pub async fn hand_back(matches: &Arc<Matches>) -> Result<(), StoreError> {
-    hand_back_around(matches, async {}).await
+    hand_back_around(matches, Instant::now(), async {}).await
 }
 
-/// Does what [`hand_back`] does, and awaits `last` when no further match can arrive.
-pub(crate) async fn hand_back_around(matches: &Arc<Matches>, last: impl Future<Output = ()>) -> Result<(), StoreError> {
+/// Does what [`hand_back`] does, and awaits `last` when no further match can arrive. Those on their way have until `arrivals_until`.
+pub(crate) async fn hand_back_around(
+    matches: &Arc<Matches>,
+    arrivals_until: Instant,
+    last: impl Future<Output = ()>,
+) -> Result<(), StoreError> {
+    last_saves::await_arrivals(matches, arrivals_until).await;
     last_ends::wait(matches, LAST_SAVES_WITHIN).await;
     matches.fence.seal();
     let soon = Instant::now() + LAST_SAVES_WITHIN;

@@ -32,6 +32,10 @@ impl UnderWay {
         self.0.lock().len()
     }
 
+    pub(crate) fn ids(&self) -> Vec<MatchId> {
+        self.0.lock().keys().copied().collect()
+    }
+
     pub(crate) fn contains(&self, match_id: MatchId) -> bool {
         self.0.lock().contains_key(&match_id)
     }

@@ -18,6 +18,7 @@ mod mesh;
 mod namesake;
 mod one_database;
 mod open_files;
+mod outcome;
 mod parts;
 mod peer_handler;
 mod registration;
@@ -53,6 +54,7 @@ use rookery_cluster::member::LocalMember;
 use rookery_config::Config;
 use rookery_config::signature::Keys;
 use rookery_gateway::outbox::Close;
+use rookery_hosting::losses::{Losses, Tally};
 use rookery_hosting::modules::{Modules, Rules};
 use rookery_hosting::parking;
 use rookery_hosting::takeover::{self, Lapse};
@@ -77,6 +79,9 @@ const REFUSED_POLL: Duration = Duration::from_millis(500);
 
 /// The most time for leaving the cluster, and again for ending the tasks. What is not done by then is dropped.
 const STOP_WITHIN: Duration = Duration::from_secs(3);
+
+/// How long a stop that is given up waits for the rows of its matches.
+const ABORT_WITHIN: Duration = Duration::from_secs(1);
 
 /// The database was replaced by an earlier state on purpose. Nothing that the node holds in memory can be relied on any more, so it stops
 /// without writing anything, and should be started again.
@@ -137,6 +142,8 @@ pub struct Orders {
     pub drain: CancellationToken,
     /// Park the matches and stop, without moving any or waiting for players to leave.
     pub end: CancellationToken,
+    /// Give up a stop that is under way, and only find out which matches that loses. It takes 2 s at most.
+    pub abort: CancellationToken,
     /// Reload what can change while the node runs: certificate files. Each change of the number is one order.
     pub reload: watch::Sender<u64>,
 }
@@ -144,7 +151,7 @@ pub struct Orders {
 /// Runs a node until it is told to stop. `ready` is called once, when the node is up and listens.
 ///
 /// # Errors
-/// What kept the node from starting, or which of its tasks ended by itself.
+/// What kept the node from starting, which of its tasks ended by itself, or the [`Losses`] of its stop.
 pub async fn run(config: Config, ready: impl FnOnce(&Addresses), orders: Orders) -> anyhow::Result<()> {
     // Only these lines are generic, and so compiled by each caller.
     let (up, is_up) = oneshot::channel();
@@ -191,10 +198,19 @@ async fn live(config: Config, up: oneshot::Sender<Addresses>, orders: Orders) ->
     };
     let mut node = node;
     let _ = up.send(addresses);
-    let ended = node.wait_for_end(&orders).await;
-    let is_store_current = !ended.as_ref().is_err_and(|error| error.is::<DatabaseWentBack>());
-    node.stop(is_store_current).await;
-    ended
+    let tally = Tally::new(Arc::clone(&node.parts.matches));
+    let life = async {
+        let ended = node.wait_for_end(&orders).await;
+        let is_store_current = !ended.as_ref().is_err_and(|error| error.is::<DatabaseWentBack>());
+        let is_by_command = node.parts.member.draining().is_ordered() && !orders.drain.is_cancelled();
+        node.stop(is_store_current.then_some(&tally), is_by_command).await;
+        ended
+    };
+    orders.abort.run_until_cancelled(life).await.transpose()?;
+    match tally.losses(ABORT_WITHIN).await {
+        Some(losses) => Err(Losses::clone(losses).into()),
+        None => Ok(()),
+    }
 }
 
 fn cannot_create(data_dir: &std::path::Path) -> String {
@@ -529,8 +545,15 @@ impl Node {
         let (context, member) = (Arc::clone(&self.parts.context), Arc::clone(&self.parts.member));
         let drained = async {
             tokio::select! {
-                () = orders.drain.cancelled() => member.draining().order(context.config().drain.deadline),
-                () = member.draining().done() => {}
+                () = orders.drain.cancelled() => {}
+                () = member.draining().done() => return,
+            }
+            let deadline = context.config().drain.deadline;
+            member.draining().order(deadline);
+            if member.draining().until() > Some(tokio::time::Instant::now() + deadline) {
+                // A command has allowed more time than the sender of the signal will wait. The other half is for parking.
+                let _ = tokio::time::timeout(deadline / 2, member.draining().done()).await;
+                return;
             }
             member.draining().done().await;
         };
@@ -541,8 +564,10 @@ impl Node {
         }
     }
 
-    /// Stops the node: notifies players, parks its matches or hands them back, leaves the cluster, and ends all tasks.
-    async fn stop(mut self, is_store_current: bool) {
+    /// Stops the node: notifies players, parks its matches or hands them back, leaves the cluster, and ends all tasks. Without a
+    /// `tally` it writes nothing, because the store has gone back.
+    async fn stop(mut self, tally: Option<&Arc<Tally>>, is_by_command: bool) {
+        let is_store_current = tally.is_some();
         let Parts {
             context,
             member,
@@ -557,9 +582,9 @@ impl Node {
         } else {
             "shutdown"
         };
-        let stop = match is_store_current {
-            true => Some(parking::Stop::begin(Arc::clone(&matches)).await),
-            false => None,
+        let stop = match tally {
+            Some(tally) => Some(parking::Stop::begin(Arc::clone(&matches), Arc::clone(tally)).await),
+            None => None,
         };
         if stop.is_some() && parking::Stop::parks(&matches) {
             hub.notify_parking();
@@ -587,6 +612,9 @@ impl Node {
         }
         // Sessions that were still opening have not heard of the stop.
         send_players_on();
+        if let Some(tally) = tally {
+            outcome::tell(&context, &member, tally.losses(STOP_WITHIN).await, is_by_command).await;
+        }
         let stopped = async {
             tokio::time::sleep(Duration::from_millis(100)).await;
             if !is_store_current {

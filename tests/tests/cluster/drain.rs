@@ -208,13 +208,12 @@ async fn what_does_not_end_in_time_fails_at_the_deadline_and_a_second_signal_doe
     .await;
     let waits = Instant::now();
     cluster.node_mut(1).terminate();
-    // Two signals that wait together are delivered as one.
-    eventually("the first signal is taken", async || {
-        !cluster.node(1).log_lines("stopping").is_empty()
+    // Signals of the first second are the same stop.
+    eventually("a later signal ends it", async || {
+        cluster.node_mut(1).terminate();
+        cluster.node_mut(1).try_exited().is_some()
     })
     .await;
-    cluster.node_mut(1).terminate();
-    cluster.node_mut(1).exited(Duration::from_secs(10)).await;
     assert!(waits.elapsed() < Duration::from_secs(10));
 }
 

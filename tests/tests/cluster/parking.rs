@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use rookery_test_guest::{Guest, tape};
-use rookery_tests::harness::placed::{command, create_on, metric_becomes, output, pair, seated};
+use rookery_tests::harness::placed::{command, create_on, metric_becomes, move_to, output, pair, seated};
 use rookery_tests::harness::{
     Account, Builder, Client, Encoding, PATIENCE, SqlConnection, TestCluster, eventually, ledger, publish_script, until,
 };
@@ -55,11 +55,16 @@ on_both_databases! {
 }
 
 async fn stop(cluster: &mut TestCluster, nodes: &[usize], signal: Signal) {
+    stop_with_code(cluster, nodes, signal, 0).await;
+}
+
+async fn stop_with_code(cluster: &mut TestCluster, nodes: &[usize], signal: Signal, code: i32) {
     for node in nodes {
         kill_process(Pid::from_raw(cluster.node(*node).pid() as i32).unwrap(), signal).unwrap();
     }
     for node in nodes {
-        assert!(cluster.node_mut(*node).exited(PATIENCE).await.success());
+        let status = cluster.node_mut(*node).exited(PATIENCE).await;
+        assert_eq!(status.code(), Some(code), "{}", cluster.node(*node).log());
     }
 }
 
@@ -177,7 +182,7 @@ async fn a_match_that_does_not_fit_or_waits_too_long_gets_its_last_call_unless_i
             .unwrap();
         let kept = ana.create("ledger").await;
         ana.join(&named).await.unwrap();
-        stop(&mut cluster, &[0], signal).await;
+        stop_with_code(&mut cluster, &[0], signal, if reason == "not_parked" { 74 } else { 0 }).await;
 
         cluster.restart(0).await;
         ends(&cluster, &named, "failed", reason).await;
@@ -352,7 +357,7 @@ async fn a_match_whose_image_the_database_refuses_is_ended() {
     let id = create_on(&cluster, "tape", 0).await;
     let refuse = "create trigger no_room before insert on parked begin select raise(abort, 'no'); end";
     SqlConnection::open(cluster.store_url()).await.run(refuse).await;
-    stop(&mut cluster, &[0], Signal::TERM).await;
+    stop_with_code(&mut cluster, &[0], Signal::TERM, 74).await;
     assert_eq!(cluster.node(0).log_lines("not all matches were parked").len(), 1);
     cluster.restart(0).await;
     ends(&cluster, &id, "failed", "not_parked").await;
@@ -432,4 +437,88 @@ async fn a_match_continues_after_a_player_was_erased_while_it_was_parked_and_its
         database.number("select count(*) from parked").await == 0
     })
     .await;
+}
+
+/// Says at what time of the match a seat was last away, and when one was first given up.
+const PORCH: &str = r#"
+export default class {
+  static manifest = { name: "porch", version: "1.0.0", durability: "DURABILITY", graceMs: 50 };
+  away = null;
+  left = null;
+  signal(ctx, { topic }) { if (topic === "seat.away") this.away = ctx.nowMs; }
+  leave(ctx) { this.left ??= ctx.nowMs; }
+  message(ctx) { ctx.send("everyone", { away: this.away, left: this.left, now: ctx.nowMs }); }
+}"#;
+
+async fn publish_porch(cluster: &TestCluster, durability: &str, version: &str) {
+    let file = cluster.dir().join("porch.js");
+    std::fs::write(&file, PORCH.replace("DURABILITY", durability).replace("1.0.0", version)).unwrap();
+    publish_script(cluster, file).await;
+}
+
+/// Waits until the match has run for longer than its grace period, with a seat away. No seat may have lapsed in its first 30 s.
+async fn holds_its_seats(cluster: &TestCluster, node: usize, id: &str, after: &str) {
+    let watcher = cluster.node(node).guest(Encoding::Json).await;
+    until("the match takes players", async || watcher.join(id).await.ok()).await;
+    let mut since_ms = None;
+    let told = until("a grace period would be over", async || {
+        watcher.send_unnumbered(id, json!(0)).await;
+        let told = watcher.push_of("match.data").await["data"].take();
+        let now_ms = told["now"].as_u64().filter(|_| !told["away"].is_null())?;
+        (now_ms > *since_ms.get_or_insert(now_ms) + 200).then_some(told)
+    })
+    .await;
+    assert!(
+        told["left"].as_u64().is_none_or(|at_ms| at_ms >= 30_000),
+        "after {after}: {told}"
+    );
+}
+
+/// A match that node 0 has parked and node 1 has resumed, with a player who is away.
+async fn resumed_porch(builder: Builder, durability: &str) -> (TestCluster, String) {
+    // The match is empty while its next version compiles.
+    let builder = builder.set("matches.empty_after", "30m");
+    let mut cluster = builder.set("cluster.rebalance", false).short_timing().start().await;
+    publish_porch(&cluster, durability, "1.0.0").await;
+    let id = create_on(&cluster, "porch", 0).await;
+    // Now, so that compiling takes nothing of the hold.
+    publish_porch(&cluster, durability, "1.0.1").await;
+    stop(&mut cluster, &[0], Signal::INT).await;
+    runs(&cluster, 1, &id).await;
+    drop(seated(&cluster, 1, &id).await);
+    holds_its_seats(&cluster, 1, &id, "the restart").await;
+    cluster.restart(0).await;
+    cluster.settled().await;
+    (cluster, id)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn seats_stay_held_through_a_move_an_upgrade_and_a_take_over_by_the_backup() {
+    let (mut cluster, id) = resumed_porch(TestCluster::builder(2), "replicated").await;
+    move_to(&cluster, &id, 0).await;
+    holds_its_seats(&cluster, 0, &id, "a move").await;
+    command(&cluster, 0, &format!("match upgrade {id}")).await;
+    holds_its_seats(&cluster, 0, &id, "an upgrade").await;
+    assert_eq!(pair(&cluster, 0, &id).await, (0, 1));
+    cluster.node_mut(0).kill();
+    cluster.restart(0).await;
+    holds_its_seats(&cluster, 1, &id, "a take-over").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn seats_stay_held_through_a_move_of_a_saved_state_and_a_restore() {
+    let (mut cluster, id) = resumed_porch(TestCluster::builder(2).without_backups(), "stored").await;
+    move_to(&cluster, &id, 0).await;
+    holds_its_seats(&cluster, 0, &id, "a move").await;
+    eventually("its new owner has saved it", async || {
+        cluster
+            .ops(0)
+            .metric("rookery_match_saves_total{outcome=\"written\"}")
+            .await
+            > Some(0.0)
+    })
+    .await;
+    cluster.node_mut(0).kill();
+    cluster.restart(0).await;
+    holds_its_seats(&cluster, 0, &id, "a restore").await;
 }

@@ -116,6 +116,9 @@ pub struct NodeView {
     pub generation: u64,
     /// `joining`, `ready`, `draining`, `leaving`, `suspect` or `dead`.
     pub state: String,
+    /// How its drain or stop has gone; left out before one begins.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stop: Option<StopView>,
     pub version: String,
     /// The address for players.
     pub client: String,
@@ -668,6 +671,30 @@ pub struct DrainRequest {
     /// By default this is `drain.deadline` of the node that gets the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline_ms: Option<u64>,
+    /// The caller will read the outcome from `GET /v1/cluster`. A node that drains itself stays for that, 5 s at most.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub waits: bool,
+}
+
+/// How the stop of a node has gone.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct StopView {
+    /// The node has compared its matches with the database.
+    pub done: bool,
+    /// The matches that it loses against their settings, and why; left out if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost: Option<String>,
+}
+
+impl StopView {
+    /// Reads what a node states in gossip.
+    pub(crate) fn of_fact(fact: &str) -> Self {
+        use rookery_cluster::facts::{STOP_CLEAN, STOP_UNDER_WAY};
+        Self {
+            done: fact != STOP_UNDER_WAY,
+            lost: (![STOP_UNDER_WAY, STOP_CLEAN].contains(&fact)).then(|| fact.to_owned()),
+        }
+    }
 }
 
 /// The response to `POST /v1/nodes/{name}/drain`: which life of which node leaves, and how much time it has.

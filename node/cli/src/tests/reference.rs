@@ -8,7 +8,7 @@ const HEAD: &str = "\
 # Commands
 
 Every command of `rookery`, generated from its `--help`. Results go to standard output, errors to standard error. The exit code is 0 for
-success, 64 for wrong usage or configuration, 65 for a replay that diverges, and 1 for other errors.
+success, 64 for wrong usage or configuration, 65 for a replay that diverges, 74 for a [stop that loses matches](parking.md#exit-codes), and 1 for other errors.
 ";
 
 /// Text for a cell of a table: one line, in which `|` and `<` are not Markdown.

@@ -24,6 +24,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::queue::{BATCHES_MAX, is_full};
 use super::{image, shortfall};
+use crate::losses::Tally;
 use crate::matches::Matches;
 use crate::moving::ready_life;
 use crate::takeover::{hand_back_around, last_saves};
@@ -60,6 +61,7 @@ enum Written {
 /// One stop of a node.
 pub struct Stop {
     matches: Arc<Matches>,
+    tally: Arc<Tally>,
     parks: bool,
     /// Only a drain waits for a store that is away.
     is_patient: bool,
@@ -86,7 +88,7 @@ impl Stop {
     }
 
     /// Turns new sessions and matches away, and suspends the matches. Sockets are closed after this, so no match sees its players go.
-    pub async fn begin(matches: Arc<Matches>) -> Self {
+    pub async fn begin(matches: Arc<Matches>, tally: Arc<Tally>) -> Self {
         let (context, draining, now) = (&matches.context, matches.member.draining(), Instant::now());
         let is_patient = draining.is_ordered();
         let deadline = draining.until().unwrap_or(now + context.config().drain.deadline);
@@ -113,6 +115,7 @@ impl Stop {
             stateless: BTreeSet::new(),
             refused: BTreeSet::new(),
             matches,
+            tally,
         }
     }
 
@@ -124,7 +127,8 @@ impl Stop {
         let matches = Arc::clone(&self.matches);
         self.park().await;
         let ended = self.end_the_rest().await;
-        let handed_back = hand_back_around(&matches, self.park()).await;
+        let handed_back = hand_back_around(&matches, self.writes_until, self.park()).await;
+        self.tally.note_finished();
         let (left, unanswered) = (matches.executor.count(|_| true), self.in_doubt.len());
         if self.parks && ended + left > 0 {
             tracing::error!(
@@ -283,6 +287,7 @@ impl Stop {
         rest.retain(|id| !self.in_doubt.contains(id));
         for id in &rest {
             let reason = if self.parks && !self.stateless.contains(id) {
+                self.tally.note_given_up(*id);
                 NOT_PARKED
             } else {
                 "draining"

@@ -55,6 +55,11 @@ impl RowQueue {
         self.ready.notify_one();
     }
 
+    /// The matches whose claims are open.
+    pub(super) fn claims(&self) -> Vec<MatchId> {
+        self.waiting.lock().claims.iter().copied().collect()
+    }
+
     /// Counts the open claims, and has their rows read again: the answer to a swap may have been lost.
     pub(super) fn check_claims(&self) -> usize {
         let claims = self.waiting.lock().claims.clone();

@@ -13,9 +13,12 @@ const RETRY: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_s
 /// The most time for images of matches that have a saved state too. Nobody takes these matches over meanwhile.
 const IMAGES_WITHIN: Duration = Duration::from_secs(3);
 
-/// How long a node waits for matches that are arriving, and the least time for their saves.
+/// How long the last saves wait for matches that have only just begun to arrive, and the least time for their saves.
 const ARRIVALS_WITHIN: Duration = Duration::from_secs(2);
-const ARRIVED_SAVES_WITHIN: Duration = Duration::from_millis(500);
+const ARRIVED_SAVES_WITHIN: Duration = Duration::from_millis(2_500);
+
+/// No match arrives without the store. After this long an outage they are not waited for.
+const STORE_AWAY_MAX: Duration = Duration::from_secs(3);
 
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
@@ -32,6 +35,21 @@ pub(crate) struct LastSaves {
 pub(crate) fn arriving(matches: &Matches) -> usize {
     // In the order in which a match passes through them.
     matches.replicator.check_claims() + matches.under_way.count()
+}
+
+/// Waits for the matches that are arriving, unless they wait for room or the store stays away. It comes before the fence is sealed,
+/// because a copy repeats a claim that has failed only until then.
+pub(super) async fn await_arrivals(matches: &Matches, until: Instant) {
+    let mut up_at = Instant::now();
+    while arriving(matches) > matches.replicator.awaiting_room()
+        && Instant::now() < until.min(up_at + STORE_AWAY_MAX)
+        && !matches.fence.is_sealed()
+    {
+        tokio::time::sleep(LOOK_EVERY).await;
+        if *matches.context.store().up().borrow() {
+            up_at = Instant::now();
+        }
+    }
 }
 
 /// Saves the matches that run here, and then those that were arriving: once a row names this node, no other can save the match.

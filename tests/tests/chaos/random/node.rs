@@ -125,7 +125,8 @@ impl Node {
             life.ready = Some(now_ms());
         }
         match process.try_exited() {
-            Some(status) if status.success() && life.drained.is_some() => self.end(End::Left),
+            // A drain beside an outage of the database may lose matches.
+            Some(status) if matches!(status.code(), Some(0 | 74)) && life.drained.is_some() => self.end(End::Left),
             Some(status) => self.end(End::Crashed(status.to_string())),
             None => {}
         }

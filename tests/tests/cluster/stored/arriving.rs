@@ -5,8 +5,12 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::*;
 
-async fn check_arrival_is_saved(has_backups: bool) {
+/// Long enough for the last saves of the other matches, and shorter than the time-out of a statement.
+const A_MOMENT: Duration = Duration::from_millis(300);
+
+async fn check_arrival_is_saved(has_backups: bool, parked_for: &str, takes: Duration) {
     let builder = TestCluster::builder(2).postgres().set("matches.store_every", "60s");
+    let builder = builder.set("matches.parked_for", parked_for);
     let builder = if has_backups {
         builder
     } else {
@@ -42,8 +46,7 @@ async fn check_arrival_is_saved(has_backups: bool) {
     database.run("select from nodes for share").await;
     cluster.node_mut(0).kill();
     kill_process(Pid::from_raw(cluster.node(1).pid() as i32).unwrap(), Signal::INT).unwrap();
-    // Long enough for the last saves of the other matches, and shorter than the time-out of a statement.
-    tokio::time::sleep(Duration::from_millis(300)).await;
+    tokio::time::sleep(takes).await;
     database.run("commit").await;
     assert!(cluster.node_mut(1).exited(PATIENCE).await.success());
 
@@ -61,11 +64,17 @@ async fn check_arrival_is_saved(has_backups: bool) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
 async fn a_node_that_stops_saves_a_match_that_arrives_as_a_state() {
-    check_arrival_is_saved(false).await;
+    check_arrival_is_saved(false, "24h", A_MOMENT).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
 async fn a_node_that_stops_saves_a_match_that_arrives_as_a_copy() {
-    check_arrival_is_saved(true).await;
+    check_arrival_is_saved(true, "24h", A_MOMENT).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_node_that_stops_waits_for_a_match_that_takes_seconds_to_arrive() {
+    check_arrival_is_saved(true, "0s", Duration::from_secs(4)).await;
 }

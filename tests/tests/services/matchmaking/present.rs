@@ -120,11 +120,12 @@ async fn a_party_s_leader_hears_whom_the_queue_waits_for() {
 #[tokio::test(flavor = "multi_thread")]
 async fn tickets_that_wait_or_are_matched_outlast_a_stop_that_is_longer_than_their_time() {
     let mut cluster = duels(1)
+        .set("queues.duel.module", "arena")
         .set("queues.duel.max_players", 4)
         .set("queues.duel.min_players", 4)
         .start()
         .await;
-    cluster.publish("duel").await;
+    cluster.publish("arena").await;
     let mut players = Vec::new();
     for _ in 0..6 {
         players.push(cluster.node(0).guest(Encoding::Json).await);
