@@ -119,9 +119,12 @@ impl Ledger {
         Some(own.max(behind))
     }
 
-    /// Has the next write made at once.
+    /// Has the next write made at once, also one that waits to be repeated.
     pub(super) fn hurry(&mut self) {
         self.is_hurried = true;
+        if let Some(under_way) = &mut self.under_way {
+            under_way.retry_at_ms = under_way.retry_at_ms.and(Some(0));
+        }
     }
 
     /// When [`Ledger::take_write`] has something, unless an event comes before.
