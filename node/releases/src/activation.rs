@@ -118,6 +118,23 @@ impl Deployer {
         catalog: &Catalog,
         hung_up: &CancellationToken,
     ) -> Result<Option<Activated>, Refusal> {
+        let done = self.try_to_activate(id, order, catalog, hung_up).await;
+        let earlier = catalog.active().and_then(|active| catalog.get(active.row.previous?));
+        match (order, earlier) {
+            (Order::RollBack { .. }, Some(earlier)) => {
+                done.map_err(|refusal| with_way_past(earlier.row.number, refusal))
+            }
+            (Order::RollBack { .. } | Order::Deploy { .. }, _) => done,
+        }
+    }
+
+    async fn try_to_activate(
+        &self,
+        id: &str,
+        order: &Order<'_>,
+        catalog: &Catalog,
+        hung_up: &CancellationToken,
+    ) -> Result<Option<Activated>, Refusal> {
         let (row, release) = order.target(catalog)?;
         let mut outcome = Activated {
             number: row.number,
@@ -327,6 +344,20 @@ fn before(catalog: &Catalog, from: Option<u64>) -> Result<(ReleaseRow, Release),
         Ok(release) => Ok((earlier.row.clone(), release)),
         Err(refusal) => Err(about(&format!("release {}", earlier.row.number), refusal)),
     }
+}
+
+/// Adds the way out to the refusal of a rollback to this release, unless the release is not the cause. Nobody can edit a release.
+fn with_way_past(number: u64, mut refusal: Refusal) -> Refusal {
+    if !matches!(
+        refusal.code,
+        ErrorCode::Unavailable | ErrorCode::Aborted | ErrorCode::StorageConflict
+    ) {
+        refusal.message += &format!(
+            ". Otherwise deploy corrected sources, or drop release {number} with `rookery deploy --remove {number}`: a rollback then \
+             goes to the one before it, if that is retained"
+        );
+    }
+    refusal
 }
 
 fn about(subject: &str, mut refusal: Refusal) -> Refusal {

@@ -162,7 +162,7 @@ impl Deployer {
         .await
     }
 
-    /// Tells what a release would change. It is refused if its settings name a module that would not be there, or if a node could not
+    /// Tells what a release would change. It is refused if its settings need a module that would not be there, or if a node could not
     /// read them.
     pub(crate) async fn compare(
         &self,
@@ -171,7 +171,11 @@ impl Deployer {
         settings: &GameSettings,
     ) -> Result<Changes, Refusal> {
         self.check_versions(settings)?;
-        let used = settings.modules_used().into_iter();
+        // The key `create` for a module that is not there is a typing error in a new release, and harmless in one that is retained.
+        let is_retained = (catalog.entries.iter()).any(|entry| entry.manifest.as_ref() == Some(manifest));
+        let mut used = settings.modules_used();
+        used.retain(|(key, _)| !(is_retained && key.starts_with("modules.")));
+        let used = used.into_iter();
         let mut foreign = BTreeMap::from_iter(used.map(|(key, module)| (module.to_owned(), key)));
         for (name, module) in &manifest.modules {
             foreign.remove(name);
@@ -185,7 +189,9 @@ impl Deployer {
                 .map_err(|error| unavailable(&error))?
                 .is_none()
             {
-                let message = format!("{key}: the module {module:?} is neither in the release nor published");
+                let message = format!(
+                    "{key}: the module {module:?} is neither in the release nor published; publish it with `rookery module publish`"
+                );
                 return Err(Refusal::new(ErrorCode::ModuleNotFound, message));
             }
         }
