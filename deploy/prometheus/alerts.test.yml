@@ -364,7 +364,24 @@ tests:
           - exp_labels: {severity: warn, job: rookery}
             exp_annotations:
               summary: "2 parked matches are not resumed"
-              action: "The nodes' logs say why `matches stay parked`."
+              action: "`rookery status` has the cause and the way out."
+  - name: matches that are not restored, beside a restart that resumes and restores all within a minute
+    interval: 10s
+    input_series:
+      - {series: 'rookery_matches_unrestored{job="rookery",instance="a"}', values: "0 3x19"}
+      - {series: 'rookery_matches_unrestored{job="rookery",instance="b"}', values: "0x12 9x5 0"}
+      - {series: 'rookery_matches_parked{job="rookery",instance="b"}', values: "0x12 500 400 300 200 100 0"}
+      - {series: 'rookery_matches_unwakeable{job="rookery",instance="b"}', values: "0x19"}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: RookeryMatchesNotRestored
+        exp_alerts:
+          - exp_labels: {severity: page, job: rookery, instance: a}
+            exp_annotations:
+              summary: "a cannot restore 3 matches that it has taken over"
+              action: "`rookery status` has the cause and the way out."
+      - {eval_time: 170s, alertname: RookeryMatchesStayParked, exp_alerts: []}
+      - {eval_time: 3m, alertname: RookeryMatchesCannotWake, exp_alerts: []}
   - name: sleeping matches that cannot be woken
     interval: 10s
     input_series:

@@ -179,7 +179,15 @@ groups:
           severity: warn
         annotations:
           summary: "{{ $value }} parked matches are not resumed"
-          action: "The nodes' logs say why `matches stay parked`."
+          action: "`rookery status` has the cause and the way out."
+      - alert: RookeryMatchesNotRestored
+        expr: rookery_matches_unrestored > 0
+        for: 2m
+        labels:
+          severity: page
+        annotations:
+          summary: "{{ $labels.instance }} cannot restore {{ $value }} matches that it has taken over"
+          action: "`rookery status` has the cause and the way out."
       - alert: RookeryMatchesNotParked
         expr: |
           sum by (job) (
@@ -277,7 +285,7 @@ groups:
           severity: page
         annotations:
           summary: "{{ $value }} zones do not run"
-          action: "GET /v1/worlds says why: a module that is not published, or no node that could take them."
+          action: "`rookery status` says why: a module that is not published, a parked zone, or no node that could take them."
       - alert: RookeryTicketsWaitLong
         expr: histogram_quantile(0.95, sum by (job, queue, le) (rate(rookery_ticket_wait_seconds_bucket[10m]))) > 60
         for: 5m

@@ -1,6 +1,7 @@
 //! Carries out operators' requests for the whole cluster, on whichever node they arrive: asks the node concerned, or the store.
 
 mod insight;
+mod left;
 mod orders;
 mod parked;
 mod recorded;
@@ -23,7 +24,7 @@ use rookery_cluster::context::NodeContext;
 use rookery_cluster::draining::DEADLINE_MAX;
 use rookery_cluster::leader::Leader;
 use rookery_cluster::member::{LocalMember, life_of};
-use rookery_cluster::peers::Peers;
+use rookery_cluster::peers::{Gathered, Peers};
 use rookery_cluster::settings::{self, Difference};
 use rookery_config::Service;
 use rookery_gossip::{JoinPeerError, MemberState};
@@ -96,6 +97,7 @@ pub struct Operator {
     audit: Arc<Audit>,
     players: Option<Arc<Players>>,
     deployer: Option<Arc<Deployer>>,
+    missed: left::MissedCount,
 }
 
 impl Operator {
@@ -113,6 +115,7 @@ impl Operator {
             audit,
             players: None,
             deployer: None,
+            missed: Default::default(),
         }
     }
 
@@ -269,12 +272,8 @@ impl Operations for Operator {
         );
         let asked = async {
             let began = std::time::Instant::now();
-            let answers = self
-                .parts
-                .peers
-                .ask_all_within(&PeerRequest::Summary, VIEW_TIMEOUT)
-                .await;
-            for (name, answer) in &answers {
+            let gathered = self.parts.peers.gather(&PeerRequest::Summary, VIEW_TIMEOUT).await;
+            for (name, answer) in &gathered.answers {
                 if let PeerAnswer::Summary(peer::NodeSummary {
                     unix_ms: Some(unix_ms), ..
                 }) = answer
@@ -282,10 +281,19 @@ impl Operations for Operator {
                     self.parts.clocks.overhear(name, *unix_ms, began.elapsed());
                 }
             }
-            answers
+            gathered
         };
         let report = tokio::time::timeout(VIEW_TIMEOUT, self.parts.context.cluster().report());
-        let (answers, report, silent, resting) = tokio::join!(asked, report, self.silent_nodes(), self.resting());
+        let of_store = async {
+            tokio::join!(
+                self.silent_nodes(),
+                self.resting(),
+                self.not_upgraded(),
+                self.offline_worlds()
+            )
+        };
+        let (Gathered { answers, unanswered }, report, (silent, resting, not_upgraded, offline_worlds)) =
+            tokio::join!(asked, report, of_store);
         for (name, answer) in answers {
             note(name, answer);
         }
@@ -372,6 +380,10 @@ impl Operations for Operator {
             players: summaries.values().map(|summary| summary.players_counted).sum(),
             nodes,
             resting,
+            unresumed: self.parts.matches.unresumed(),
+            not_upgraded,
+            offline_worlds,
+            unanswered,
             local,
             silent,
             release: self.deployer.as_ref().and_then(|deployer| deployer.releases().active()),
@@ -417,7 +429,8 @@ impl Operations for Operator {
             }
         };
         let limit = page.limit.unwrap_or(100);
-        let mut matches = Vec::new();
+        let (mut matches, mut unanswered) = (Vec::<MatchView>::new(), Vec::<String>::new());
+        let mut of_store: Vec<Option<Vec<MatchView>>> = Vec::new();
         if page
             .sleeping
             .is_none_or(|which| which == crate::ops::view::Sleeping::None)
@@ -428,23 +441,26 @@ impl Operations for Operator {
                 module: page.module.clone(),
             };
             let mut answers = vec![self.parts.peers.ask_here(request.clone()).await];
-            answers.extend(
-                self.parts
-                    .peers
-                    .ask_all(&request)
-                    .await
-                    .into_iter()
-                    .map(|(_, answer)| answer),
-            );
+            let gathered = self.parts.peers.gather(&request, ASK_TIMEOUT).await;
+            answers.extend(gathered.answers.into_iter().map(|(_, answer)| answer));
+            unanswered = gathered.unanswered;
             for answer in answers {
                 if let PeerAnswer::Views(views) = answer {
                     matches.extend(views.into_iter().map(view_of_peer));
                 }
             }
-            matches.extend(self.stranded_matches(after, limit).await);
-            matches.extend(self.parked_matches(after, limit).await);
+            let (of_mute, parked) = tokio::join!(
+                self.unanswered_matches(&unanswered, after, limit),
+                self.parked_matches(after, limit)
+            );
+            unanswered.extend(of_mute.iter().flatten().map(|view| view.owner.clone()));
+            unanswered.sort();
+            unanswered.dedup();
+            of_store.extend([of_mute, parked]);
         }
-        matches.extend(self.sleeping_matches(after, limit, page.sleeping).await?);
+        of_store.push(self.sleeping_matches(after, limit, page.sleeping).await?);
+        let without_store = of_store.iter().any(Option::is_none);
+        matches.extend(of_store.into_iter().flatten().flatten());
         matches.sort_by_key(|view| view.id);
         matches.dedup_by_key(|view| view.id);
         matches.truncate(limit as usize);
@@ -455,7 +471,12 @@ impl Operations for Operator {
         matches.retain(|view| page.module.as_ref().is_none_or(|module| *module == view.module));
         self.name_versions(&mut matches).await;
         self.name_recordings(&mut matches).await;
-        Ok(MatchPage { matches, cursor })
+        Ok(MatchPage {
+            matches,
+            cursor,
+            unanswered,
+            without_store,
+        })
     }
 
     async fn match_view(&self, target: &str) -> Result<MatchView, Refusal> {
@@ -467,7 +488,10 @@ impl Operations for Operator {
             row = self.row(target).await?;
         }
         if row.is_parked() {
-            return Ok(self.with_version(view_of_row(row)).await);
+            return Ok(MatchView {
+                unresumed: self.parts.matches.why_unresumed(row.id),
+                ..self.with_version(view_of_row(row)).await
+            });
         }
         if row.status.is_live() {
             let request = PeerRequest::View { target: row.id };
@@ -715,8 +739,8 @@ impl Operations for Operator {
     }
 
     async fn modules(&self) -> Result<ModulesView, Refusal> {
-        let asked = self.parts.peers.ask_all_within(&PeerRequest::Compiled, VIEW_TIMEOUT);
-        let (answers, listed) = tokio::join!(asked, self.parts.matches.modules().list());
+        let asked = self.parts.peers.gather(&PeerRequest::Compiled, VIEW_TIMEOUT);
+        let (Gathered { answers, unanswered }, listed) = tokio::join!(asked, self.parts.matches.modules().list());
         let modules = listed?;
         let live = self.parts.context.store().module_matches().await;
         let live = live.map_err(|error| unavailable(&error))?;
@@ -762,7 +786,7 @@ impl Operations for Operator {
                 })
             })
             .collect();
-        Ok(ModulesView { modules })
+        Ok(ModulesView { modules, unanswered })
     }
 
     fn backend(&self) -> Result<&Arc<Backend>, Refusal> {

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rookery_auth::{Accounts, REFRESH_LIFETIME};
 use rookery_cluster::context::NodeContext;
-use rookery_cluster::peers::Peers;
+use rookery_cluster::peers::{Gathered, Peers};
 use rookery_config::EndpointEvent;
 use rookery_hosting::modules::unavailable;
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -28,7 +28,16 @@ use rookery_store::{PlayerRow, Sanction, SanctionKind, Store, StoreError};
 /// How long a node that does not answer is waited for.
 const ASK_WITHIN: Duration = Duration::from_secs(1);
 
+/// How long an order waits for a node, which the operator is then told of.
+const CONFIRMED_WITHIN: Duration = Duration::from_secs(3);
+
 const REFRESH_MS: u64 = REFRESH_LIFETIME.as_millis() as u64;
+
+/// A player's sessions on the nodes that have answered, and the names of the other nodes.
+pub(crate) struct Sessions {
+    pub(crate) all: Vec<(NodeName, PlayerSession)>,
+    pub(crate) unanswered: Vec<String>,
+}
 
 /// The players of the cluster, as this node reaches them.
 pub struct Players {
@@ -66,31 +75,34 @@ impl Players {
         }
     }
 
-    /// A player's sessions on the nodes that answer.
-    pub(crate) async fn sessions(&self, player: PlayerId) -> Vec<(NodeName, PlayerSession)> {
-        self.ask_all(PeerRequest::Sessions { player }).await
+    /// A player's sessions.
+    pub(crate) async fn sessions(&self, player: PlayerId) -> Sessions {
+        self.ask_all(PeerRequest::Sessions { player }, ASK_WITHIN).await
     }
 
-    /// Ends a player's sessions, and returns how many there were.
-    pub(crate) async fn disconnect(&self, player: PlayerId, reason: String) -> usize {
-        self.ask_all(PeerRequest::Disconnect { player, reason }).await.len()
+    /// Ends a player's sessions, and returns them.
+    pub(crate) async fn disconnect(&self, player: PlayerId, reason: String) -> Sessions {
+        self.ask_all(PeerRequest::Disconnect { player, reason }, CONFIRMED_WITHIN)
+            .await
     }
 
-    /// Bans or mutes a player, and returns the time of the change.
+    /// Bans or mutes a player, and returns the time of the change and the nodes that have not confirmed it.
     pub(crate) async fn impose(
         &self,
         player: PlayerId,
         kind: SanctionKind,
         sanction: &Sanction,
-    ) -> Result<u64, Refusal> {
+    ) -> Result<(u64, Vec<String>), Refusal> {
         let Some(changed_ms) = stored(self.store().impose((player, kind), sanction, REFRESH_MS).await)? else {
             return Err(self.not_found(player).await);
         };
+        let mut unanswered = Vec::new();
         match kind {
             SanctionKind::Ban => {
                 self.context.metrics().bans.inc();
                 let (reason, until_ms) = (sanction.reason.clone(), sanction.until_ms);
-                self.announce(player, changed_ms, Access::Banned { reason, until_ms })
+                unanswered = self
+                    .announce(player, changed_ms, Access::Banned { reason, until_ms })
                     .await;
                 self.settle_ban(player).await;
             }
@@ -99,7 +111,7 @@ impl Players {
                 self.remember_mute(player, sanction.clone(), changed_ms);
             }
         }
-        Ok(changed_ms)
+        Ok((changed_ms, unanswered))
     }
 
     /// Ends a ban or a mute, if there is one.
@@ -129,13 +141,14 @@ impl Players {
         }
     }
 
-    /// Begins or continues an erasure, and works on it for so long. The upkeep does what is left.
+    /// Begins or continues an erasure, and works on it for so long. The upkeep does what is left. Also returns the nodes that have not
+    /// confirmed it.
     pub(crate) async fn erase(
         &self,
         player: PlayerId,
         cause: ErasureCause,
         within: Duration,
-    ) -> Result<ErasureProgress, Refusal> {
+    ) -> Result<(ErasureProgress, Vec<String>), Refusal> {
         let (store, until) = (self.store(), Instant::now() + within);
         if !stored(store.knows_player(player).await)? && stored(store.erased_at(player).await)?.is_none() {
             return Err(self.not_found(player).await);
@@ -144,8 +157,8 @@ impl Players {
             self.context.metrics().players_erased.inc();
             tracing::info!(%player, cause = cause.as_str(), "a player is erased");
         }
-        self.announce(player, 0, Access::Erased).await;
-        stored(self.continue_erasure(player, until).await)
+        let unanswered = self.announce(player, 0, Access::Erased).await;
+        Ok((stored(self.continue_erasure(player, until).await)?, unanswered))
     }
 
     async fn continue_erasure(&self, player: PlayerId, until: Instant) -> Result<ErasureProgress, StoreError> {
@@ -161,20 +174,26 @@ impl Players {
         }
     }
 
-    async fn announce(&self, player: PlayerId, changed_ms: u64, access: Access) {
+    /// Returns the nodes that have not confirmed the change.
+    async fn announce(&self, player: PlayerId, changed_ms: u64, access: Access) -> Vec<String> {
         let change = PlayerAccess {
             player,
             changed_ms,
             access,
         };
         self.store().note_notable_write();
-        self.ask_all(PeerRequest::Access(change)).await;
+        self.ask_all(PeerRequest::Access(change), CONFIRMED_WITHIN)
+            .await
+            .unanswered
     }
 
     /// Asks all nodes, this one first, and returns the sessions that they name.
-    async fn ask_all(&self, request: PeerRequest) -> Vec<(NodeName, PlayerSession)> {
+    async fn ask_all(&self, request: PeerRequest, within: Duration) -> Sessions {
         let here = self.peers.ask_here(request.clone()).await;
-        let mut answers = self.peers.ask_all_within(&request, ASK_WITHIN).await;
+        let Gathered {
+            mut answers,
+            unanswered,
+        } = self.peers.gather(&request, within).await;
         answers.push((self.context.local().name.clone(), here));
         let mut all = Vec::new();
         for (node, answer) in answers {
@@ -183,7 +202,7 @@ impl Players {
             }
         }
         all.sort_by_key(|(_, session)| session.session);
-        all
+        Sessions { all, unanswered }
     }
 }
 

@@ -474,6 +474,7 @@ metrics! {
     pub matches_taken_over: IntCounter = counter("rookery_matches_taken_over_total", "Matches that this node took over from a dead one.");
     pub matches_lost: IntCounter = counter("rookery_matches_lost_total", "Matches that ended because nothing of them survived their node.");
     pub matches_parked: IntGauge = gauge("rookery_matches_parked", "Parked matches of the whole cluster that no node has resumed yet.");
+    pub matches_unrestored: IntGauge = gauge("rookery_matches_unrestored", "Matches that this node has taken over, and could not restore at the last try.");
     pub matches_sleeping: IntGauge = gauge("rookery_matches_sleeping", "Sleeping matches and zones of the whole cluster, up to a minute ago.");
     pub matches_unwakeable: IntGauge = gauge("rookery_matches_unwakeable", "Those of them that did not wake at the last try.");
     match_sleeps: IntCounterVec = counters_from(

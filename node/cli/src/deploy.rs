@@ -170,7 +170,11 @@ impl Deploy {
         }
         let remedy = match self.rollback {
             true => "`rookery match upgrade --all` at an operators' listener does the rest",
-            false if upgrade.is_ok() => {
+            false
+                if upgrade
+                    .as_ref()
+                    .is_ok_and(|upgrade| upgrade.as_ref().is_some_and(|upgrade| upgrade.has_failures())) =>
+            {
                 "deploy a corrected version with --upgrade, or go back with --rollback --upgrade"
             }
             false => "deploy again with --upgrade, or go back with --rollback --upgrade",

@@ -31,6 +31,7 @@ mod module;
 mod new;
 mod node;
 mod operators;
+mod partial;
 mod players;
 mod profile;
 mod rebalance;

@@ -11,6 +11,10 @@ use rookery_protocol::peer::insight::LogLine;
 use rookery_tools::console::say;
 use rookery_tools::operator::{OpsError, OpsOptions, pretty, segment};
 
+use crate::partial;
+
+const UNSTORED: &str = "lines that were not stored yet are missing";
+
 const ASK_EVERY: Duration = Duration::from_millis(300);
 
 /// Print what a match has logged, and its failed calls; also of one that is over.
@@ -31,12 +35,18 @@ impl Logs {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let client = self.ops.client()?;
         let mut page: LogPage = client.get(&format!("/v1/matches/{}/logs", segment(&self.target)))?;
+        let mut unanswered = page.unanswered.clone();
+        partial::warn_of(&unanswered, UNSTORED);
         if self.ops.json && !self.follow {
             say(pretty(&page));
             return Ok(ExitCode::SUCCESS);
         }
         let mut is_waiting = false;
         loop {
+            if page.unanswered != unanswered {
+                unanswered.clone_from(&page.unanswered);
+                partial::warn_of(&unanswered, UNSTORED);
+            }
             for line in page.lines.drain(..) {
                 say(match self.ops.json {
                     true => serde_json::to_string(&line)?,

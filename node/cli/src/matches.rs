@@ -111,6 +111,12 @@ impl List {
                 page.matches.truncate(self.limit);
             }
         }
+        crate::partial::warn_of(&page.unanswered, "matches there are shown as the database has them");
+        if page.without_store {
+            eprintln!(
+                "warning: no answer from the database: matches that are parked, sleep or are on a silent node are missing"
+            );
+        }
         if self.ops.json {
             say(pretty(&page));
             return Ok(ExitCode::SUCCESS);
@@ -164,6 +170,10 @@ fn fetch(
             .unwrap_or_default();
         let page: MatchPage = client.get(&format!("{route}?limit={limit}{module}{sleeping}{cursor}"))?;
         all.matches.extend(page.matches);
+        all.unanswered.extend(page.unanswered);
+        all.unanswered.sort();
+        all.unanswered.dedup();
+        all.without_store |= page.without_store;
         all.cursor = page.cursor;
         if all.cursor.is_none() || all.matches.len() >= most {
             all.matches.truncate(most);
@@ -253,6 +263,7 @@ impl Show {
             ("state_hash", or_dash(shown.state_hash)),
         ];
         entries.extend(label.map(|label| ("label", label)));
+        entries.extend((shown.unresumed).map(|why| ("warning", format!("it cannot be resumed: {}", printable(&why)))));
         entries.extend(shown.awake.map(|why| ("awake", why)));
         entries.extend(shown.sleep.into_iter().flat_map(sleeping::entries));
         entries.extend(shown.recorded.map(|recorded| {

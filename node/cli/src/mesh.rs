@@ -9,10 +9,12 @@ use rookery_admin::ops::view::{
 };
 use rookery_cluster::clocks::APART_MS;
 use rookery_protocol::error::Refusal;
+use rookery_protocol::peer::AffectedMatches;
 use rookery_tools::console::say;
 use rookery_tools::operator::{OpsError, OpsOptions, pretty};
 use serde_json::{Value, json};
 
+use super::logs::printable;
 use super::records::time;
 use super::table::{or_dash, table};
 
@@ -77,7 +79,8 @@ fn print(cluster: &ClusterView, queues: &Result<Vec<QueueView>, Refusal>, verbos
     parts.extend(cluster.certificates.iter().map(ToString::to_string));
     let mut problems: Vec<String> = cluster.nodes.iter().filter_map(problem).collect();
     problems.extend(cluster.nodes.iter().filter_map(clock_line));
-    problems.extend(cluster.nodes.iter().filter_map(backup_line));
+    let is_alone = cluster.nodes.len() == 1;
+    problems.extend(cluster.nodes.iter().filter_map(|node| backup_line(node, is_alone)));
     problems.extend(cluster.nodes.iter().filter_map(overseas_line));
     problems.extend(cluster.nodes.iter().filter_map(ends_line));
     problems.extend(cluster.nodes.iter().flat_map(save_lines));
@@ -88,6 +91,22 @@ fn print(cluster: &ClusterView, queues: &Result<Vec<QueueView>, Refusal>, verbos
             "{} sleeping matches cannot be woken; see `rookery match list --sleeping unwakeable`",
             it.unwakeable
         )
+    }));
+    problems.extend(
+        cluster
+            .unresumed
+            .iter()
+            .map(|matches| affected_line("parked, and cannot be resumed", matches)),
+    );
+    problems.extend(
+        cluster
+            .not_upgraded
+            .iter()
+            .map(|matches| affected_line("not upgraded", matches)),
+    );
+    problems.extend(cluster.offline_worlds.iter().map(|world| {
+        let why = world.why.as_deref().unwrap_or_default();
+        printable(&format!("world {} is not online: {why}", world.world))
     }));
     problems.extend(silent_lines(&cluster.silent));
     problems.extend(cluster.lost_writes.iter().map(loss_line));
@@ -140,10 +159,17 @@ fn outdated_line(node: &NodeView) -> Option<String> {
         .then(|| format!("{name}: serves an older version of {modules}, the newest is not compiled there"))
 }
 
-fn backup_line(node: &NodeView) -> Option<String> {
+fn backup_line(node: &NodeView, is_alone: bool) -> Option<String> {
     let count = node.without_backup?;
+    let why = match is_alone {
+        true => {
+            ", as is normal for the only node: a backup is a live copy on a second one. A stop parks them. After a crash, zones and \
+                 stored matches continue from their last save, and replicated ones are lost"
+        }
+        false => "",
+    };
     Some(format!(
-        "{}: no backup for {count} of its zones, replicated and stored matches",
+        "{}: no backup for {count} of its zones, replicated and stored matches{why}",
         node.name
     ))
 }
@@ -170,13 +196,16 @@ fn save_lines(node: &NodeView) -> impl Iterator<Item = String> {
         .iter()
         .map(|matches| (matches, "saved only as images"));
     let waiting = node.waiting.iter().map(|matches| (matches, "waiting"));
-    unsaved.chain(as_images).chain(waiting).map(|(matches, what)| {
-        let (name, module, example, why) = (&node.name, &matches.module, matches.example, &matches.why);
-        match matches.count {
-            1 => format!("{name}: {what}: match {example} of {module}: {why}"),
-            count => format!("{name}: {what}: {count} matches of {module}, such as {example}: {why}"),
-        }
-    })
+    let all = unsaved.chain(as_images).chain(waiting);
+    all.map(|(matches, what)| format!("{}: {}", node.name, affected_line(what, matches)))
+}
+
+fn affected_line(what: &str, matches: &AffectedMatches) -> String {
+    let (module, example, why) = (&matches.module, matches.example, printable(&matches.why));
+    match matches.count {
+        1 => format!("{what}: match {example} of {module}: {why}"),
+        count => format!("{what}: {count} matches of {module}, such as {example}: {why}"),
+    }
 }
 
 /// The warnings of `status` about a node's capacity: what it has no room for, and whether the others could take over its matches.

@@ -7,11 +7,13 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use clap::{Args, Subcommand};
 use rookery_admin::ops::mods::view::{
-    ApprovalRequest, ModLog, ModPublished, ModderDetail, ModdersPage, Removal, SuspensionRequest, TermsRequest,
+    ApprovalRequest, ModLog, ModPublished, ModderDetail, ModdersPage, Removal, Suspended, SuspensionRequest,
+    TermsRequest,
 };
+use rookery_protocol::MatchId;
 use rookery_protocol::mods::{modder_of, prefixed};
 use rookery_tools::console::say;
 use rookery_tools::deploy::printable;
@@ -20,10 +22,14 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::compiling::with_progress;
+use crate::partial;
 
 /// How often a log that is followed is read, and how far back: the nodes' clocks differ.
 const FOLLOW_EVERY: Duration = Duration::from_secs(1);
 const OVERLAP_US: u64 = 5_000_000;
+
+/// A removal fails after so many requests that have waited for matches to end, for 15 s each.
+const WAITS_MAX: u32 = 4;
 
 /// See and manage mods: all of them as an operator, or your own with a modder's token.
 #[derive(Debug, Args)]
@@ -149,6 +155,10 @@ impl Mod {
             ModCommand::List(ops) => list(&ops)?,
             ModCommand::Status(whose) => {
                 let detail: ModderDetail = whose.ops.client()?.get(&whose.path()?)?;
+                partial::warn_of(
+                    &detail.unanswered,
+                    "matches, trouble and use of quotas there are missing",
+                );
                 say(if whose.ops.json {
                     pretty(&detail)
                 } else {
@@ -170,7 +180,9 @@ impl Mod {
                     suspended: true,
                     reason,
                 };
-                named.change("suspension", request, "is suspended")?;
+                let Suspended { left } =
+                    serde_json::from_value(named.change("suspension", request, "is suspended")?)?;
+                ensure!(left.is_empty(), not_ended(&left));
             }
             ModCommand::Resume(named) => {
                 let request = SuspensionRequest {
@@ -222,7 +234,7 @@ impl Whose {
 }
 
 impl Named {
-    fn change(&self, what: &str, request: impl Serialize, outcome: &str) -> anyhow::Result<()> {
+    fn change(&self, what: &str, request: impl Serialize, outcome: &str) -> anyhow::Result<Value> {
         let answer: Value = self
             .ops
             .client()?
@@ -232,7 +244,7 @@ impl Named {
         } else {
             format!("{} {outcome}", self.name.trim())
         });
-        Ok(())
+        Ok(answer)
     }
 }
 
@@ -246,16 +258,22 @@ impl Logs {
             (None, _) | (_, None) => true,
         };
         let (mut after_us, mut printed) = (0, VecDeque::new());
+        let mut unanswered = Vec::new();
         loop {
             let lines = match client.get::<ModLog>(&format!("{path}/log?after_us={after_us}")) {
-                Ok(log) => log.lines,
+                Ok(log) => {
+                    if std::mem::replace(&mut unanswered, log.unanswered) != unanswered {
+                        partial::warn_of(&unanswered, "lines that were logged there are missing");
+                    }
+                    log.lines
+                }
                 Err(error) if self.follow && after_us > 0 && error.is_temporary() => {
                     eprintln!("warning: {error}");
                     Vec::new()
                 }
                 Err(error) => return Err(error.into()),
             };
-            if lines.is_empty() && !self.follow && !self.whose.ops.json {
+            if lines.is_empty() && unanswered.is_empty() && !self.follow && !self.whose.ops.json {
                 eprintln!("nothing was logged since the nodes started");
             }
             for line in lines.into_iter().filter(|line| is_wanted(&line.module)) {
@@ -313,8 +331,11 @@ pub(super) fn remove(ops: &OpsOptions, name: &str, erases: bool) -> anyhow::Resu
             "only its modder removes a mod and keeps its data; an operator has `rookery mod suspend` and `rookery mod erase`"
         ),
     };
+    let mut waits = 0;
     loop {
         let removal: Removal = client.delete(&path)?;
+        waits += u32::from(!removal.left.is_empty());
+        ensure!(waits < WAITS_MAX, not_ended(&removal.left));
         if !removal.more {
             let data = if erases { "deleted" } else { "kept" };
             say(if ops.json {
@@ -328,11 +349,23 @@ pub(super) fn remove(ops: &OpsOptions, name: &str, erases: bool) -> anyhow::Resu
     }
 }
 
+fn not_ended(left: &[MatchId]) -> String {
+    format!(
+        "no new match starts, but these have not ended: {}. They end when their nodes answer or count as dead, or by an operator's \
+         `rookery match end`; then run this again",
+        partial::named(left)
+    )
+}
+
 /// Publishes a component with a modder's token, and prints the warnings.
 pub(super) fn publish(client: &OpsClient, component: &[u8], upgrades: bool) -> anyhow::Result<ModPublished> {
     let path = format!("/v1/mod/modules?upgrade={upgrades}");
     let published: ModPublished = with_progress(component, || client.put_bytes(&path, component))?;
-    for warning in published.warnings.iter().chain(&published.not_upgraded) {
+    for warning in published
+        .warnings
+        .iter()
+        .chain(published.not_upgraded.iter().take(partial::NAMED_MAX))
+    {
         eprintln!("warning: {}", printable(warning));
     }
     Ok(published)

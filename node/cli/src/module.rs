@@ -193,6 +193,7 @@ impl List {
             return mods::list(&self.ops).map(|()| ExitCode::SUCCESS);
         }
         let view: ModulesView = self.ops.client()?.get("/v1/modules")?;
+        crate::partial::warn_of(&view.unanswered, "it is not known what is compiled there");
         if self.ops.json {
             say(pretty(&view));
             return Ok(ExitCode::SUCCESS);

@@ -20,6 +20,9 @@ use serde_json::Value;
 
 use super::records::time;
 use super::table::{list, or_dash, table};
+use crate::partial;
+
+const UNCONFIRMED: &str = "the change is stored, but sessions there go on until it is read";
 
 /// Find, ban, mute, export and erase players.
 #[derive(Debug, Args)]
@@ -130,7 +133,8 @@ impl Player {
             PlayerCommand::Disconnect { who, reason } => {
                 let request = DisconnectRequest { reason };
                 let ended: Disconnected = who.ops.client()?.post(&who.path("/disconnect"), request)?;
-                print(&who.ops, &ended, format!("sessions ended: {}", ended.sessions))
+                let code = print(&who.ops, &ended, format!("sessions ended: {}", ended.sessions))?;
+                partial::confirmed(&ended.unanswered, "sessions there may go on").map(|()| code)
             }
             PlayerCommand::ResetCode(who) => {
                 let issued: IssuedCode = who
@@ -182,6 +186,7 @@ fn find(ops: &OpsOptions, query: &str, only: Option<String>, limit: usize) -> an
 
 fn show(who: &Who) -> anyhow::Result<ExitCode> {
     let view: PlayerView = who.ops.client()?.get(&who.path(""))?;
+    partial::warn_of(&view.unanswered, "sessions there are not shown");
     let player = &view.summary;
     let mut lines = vec![
         ("player", player.player.to_string()),
@@ -246,7 +251,8 @@ fn impose(imposing: Imposing, route: &str, state: &str) -> anyhow::Result<ExitCo
     let body = serde_json::to_vec(&SanctionRequest { reason, until })?;
     let imposed: Imposed = who.ops.client()?.put_bytes(&who.path(route), &body)?;
     let text = format!("{} is {state} {}", imposed.player, worded(&imposed.sanction));
-    print(&who.ops, &imposed, text)
+    let code = print(&who.ops, &imposed, text)?;
+    partial::confirmed(&imposed.unanswered, UNCONFIRMED).map(|()| code)
 }
 
 fn lift(who: &Who, route: &str, state: &str) -> anyhow::Result<ExitCode> {
@@ -273,7 +279,9 @@ fn erase(who: &Who) -> anyhow::Result<ExitCode> {
         removed += erased.removed;
         if erased.done {
             let text = format!("{} is erased", erased.player);
-            return print(&who.ops, &Erased { removed, ..erased }, text);
+            let erased = Erased { removed, ..erased };
+            let code = print(&who.ops, &erased, text)?;
+            return partial::confirmed(&erased.unanswered, UNCONFIRMED).map(|()| code);
         }
         eprintln!("the account is gone, and {removed} rows so far");
     }

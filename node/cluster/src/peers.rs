@@ -26,6 +26,14 @@ pub trait AnswerPeers: Send + Sync + 'static {
     fn answer(&self, request: PeerRequest) -> BoxFuture<'static, PeerAnswer>;
 }
 
+/// What the other nodes have answered to one request.
+#[derive(Debug)]
+pub struct Gathered {
+    pub answers: Vec<(NodeName, PeerAnswer)>,
+    /// The members whose part is missing, by name. A node that has left or counts as dead has no part.
+    pub unanswered: Vec<String>,
+}
+
 /// Sends requests to nodes of the cluster. Cheap to clone.
 #[derive(Clone)]
 pub struct Peers {
@@ -93,6 +101,22 @@ impl Peers {
     /// result.
     pub async fn ask_all_within(&self, request: &PeerRequest, within: Duration) -> Vec<(NodeName, PeerAnswer)> {
         self.ask_those(&|_| true, request, within).await
+    }
+
+    /// Like [`Peers::ask_all_within`], and names the nodes that did not answer or are suspected. What operators see is gathered so.
+    pub async fn gather(&self, request: &PeerRequest, within: Duration) -> Gathered {
+        let members = self.context.cluster().members().borrow().clone();
+        let answers = self.ask_all_within(request, within).await;
+        let expected = members.iter().filter(|member| match member.state {
+            MemberState::Ready | MemberState::Draining | MemberState::Joining | MemberState::Suspect => true,
+            MemberState::Leaving | MemberState::Dead => false,
+        });
+        let mut unanswered = Vec::from_iter(expected.map(|member| member.peer.node.to_string()));
+        unanswered.retain(|name| {
+            name != self.context.local().name.as_str() && answers.iter().all(|(node, _)| node.as_str() != name)
+        });
+        unanswered.sort();
+        Gathered { answers, unanswered }
     }
 
     /// Like [`Peers::ask_all_within`], for the nodes that `is_asked` accepts.

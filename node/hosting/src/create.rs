@@ -156,7 +156,13 @@ impl Matches {
     /// Adds to the refusal of a match what its failed call has thrown, if the match's log has that.
     async fn with_cause(&self, match_id: MatchId, refusal: Refusal) -> Refusal {
         let log = logs::read(&self.peers, self.context.store(), match_id, 0).await;
-        match log.unwrap_or_default().into_iter().rev().find_map(|line| line.failure) {
+        match log
+            .unwrap_or_default()
+            .0
+            .into_iter()
+            .rev()
+            .find_map(|line| line.failure)
+        {
             Some(failure) => refusal.with("cause", Occurrence::of_failure(&failure).example),
             None => refusal,
         }

@@ -33,6 +33,7 @@ pub mod shedding;
 mod spreading;
 mod start;
 pub mod start_record;
+mod stuck;
 pub mod takeover;
 mod under_way;
 pub mod upgrading;

@@ -25,6 +25,7 @@ use rookery_store::{LogRow, Store, StoreError};
 
 use self::ledger::Ledger;
 pub use self::ledger::merged;
+pub use self::trouble::current_trouble;
 use crate::modules::unavailable;
 
 /// How long the first of a match's lines waits for more, and how often that is looked at.
@@ -253,21 +254,26 @@ impl Logs {
     }
 }
 
-/// The lines of a match after this time, in order, wherever it runs or ran.
+/// The lines of a match after this time, in order, wherever it runs or ran, and the nodes that did not say which they have.
 ///
 /// # Errors
 /// `unavailable` without the store.
 #[boxed]
-pub async fn read(peers: &Peers, store: &Store, match_id: MatchId, after_us: u64) -> Result<Vec<LogLine>, Refusal> {
+pub async fn read(
+    peers: &Peers,
+    store: &Store,
+    match_id: MatchId,
+    after_us: u64,
+) -> Result<(Vec<LogLine>, Vec<String>), Refusal> {
     let request = PeerRequest::Log {
         target: match_id,
         after_us,
     };
-    let others = peers.ask_all_within(&request, ASK_WITHIN).await;
+    let others = peers.gather(&request, ASK_WITHIN).await;
     let mut lines = Vec::new();
     for answer in [peers.ask_here(request).await]
         .into_iter()
-        .chain(others.into_iter().map(|(_, answer)| answer))
+        .chain(others.answers.into_iter().map(|(_, answer)| answer))
     {
         if let PeerAnswer::Log(waiting) = answer {
             lines.extend(waiting);
@@ -278,7 +284,7 @@ pub async fn read(peers: &Peers, store: &Store, match_id: MatchId, after_us: u64
     lines.extend(written.map_err(|error| unavailable(&error))?);
     lines.sort_by_key(|line| line.at_us);
     lines.dedup();
-    Ok(lines)
+    Ok((lines, others.unanswered))
 }
 
 #[cfg(test)]

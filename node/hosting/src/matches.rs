@@ -77,6 +77,10 @@ pub struct Matches {
     pub(super) pinned: Pinned,
     /// Parked matches for which somebody waits.
     pub(super) awaited_parked: Mutex<BTreeSet<MatchId>>,
+    /// Parked matches that this node could not resume.
+    pub(super) unresumed: super::stuck::Stuck,
+    /// Matches that it has taken over, and could not restore.
+    pub(super) unrestored: super::stuck::Stuck,
     pub(super) waking: super::parking::Waking,
     pub(super) shared_pages: SharedPages,
     pub(super) catalog: super::mods::Catalog,
@@ -116,6 +120,8 @@ impl Matches {
             unrestorable: Default::default(),
             pinned: Pinned::default(),
             awaited_parked: Mutex::default(),
+            unresumed: Default::default(),
+            unrestored: Default::default(),
             waking: Default::default(),
             shared_pages: SharedPages::default(),
             catalog: Default::default(),

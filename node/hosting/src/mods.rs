@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use rookery_base::beat;
 use rookery_boxed::boxed;
+use rookery_cluster::peers::Gathered;
 use rookery_config::{Config, Quota};
 use rookery_mods::{Mod, Tenancy};
 use rookery_protocol::MatchId;
@@ -129,17 +130,17 @@ impl Matches {
         report
     }
 
-    /// What each node that answers knows of a modder: their log after this time, or without one all else.
-    pub async fn modder_reports(&self, name: &str, after_us: Option<u64>) -> Vec<ModderReport> {
+    /// What each node that answers knows of a modder: their log after this time, or without one all else. Also names the other nodes.
+    pub async fn modder_reports(&self, name: &str, after_us: Option<u64>) -> (Vec<ModderReport>, Vec<String>) {
         let request = PeerRequest::Modder {
             name: name.to_owned(),
             after_us,
         };
-        let others = self.peers.ask_all_within(&request, ASK_WITHIN).await.into_iter();
-        let others = others.filter_map(|(_, answer)| match answer {
+        let Gathered { answers, unanswered } = self.peers.gather(&request, ASK_WITHIN).await;
+        let others = answers.into_iter().filter_map(|(_, answer)| match answer {
             PeerAnswer::Modder(report) => Some(*report),
             _ => None,
         });
-        others.chain([self.modder_report(name, after_us)]).collect()
+        (others.chain([self.modder_report(name, after_us)]).collect(), unanswered)
     }
 }

@@ -581,6 +581,13 @@ impl Modules {
                 let message = "live matches use it: end them (`rookery match list`), or wait until they are over";
                 return Err(Refusal::new(ErrorCode::ModuleInUse, message).with("matches", matches));
             }
+            ModuleRemoval::Awaited { matches } => {
+                let message = format!(
+                    "sleeping matches are upgraded to it when they wake: `rookery match upgrade --all --module {name}` gives them \
+                     the current version instead"
+                );
+                return Err(Refusal::new(ErrorCode::ModuleInUse, message).with("matches", matches));
+            }
             ModuleRemoval::Newest => {
                 let message = format!(
                     "it is what {name} means while other versions are there: publish one of them again first, or remove \

@@ -5,11 +5,12 @@
 //! are one compare-and-swap each. Between them no node runs the match, and after the second its image is void.
 //!
 //! A match that nobody needs is given up and claimed in the same way, while its clock goes on: `sleep` puts it to sleep, `wake` wakes it,
-//! `alarms` does so for its timers, `packed` is what is stored, and `seats` reads it.
+//! `alarms` does so for its timers, `owed` sees to its upgrade, `packed` is what is stored, and `seats` reads it.
 //! docs/internals/sleep.md has that design.
 
 mod alarms;
 mod image;
+mod owed;
 mod packed;
 mod queue;
 mod resume;

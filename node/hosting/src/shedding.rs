@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use rookery_boxed::boxed;
 use rookery_executor::executor::Listing;
 use rookery_executor::primary::OwnerInput;
+use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{MoveCause, PeerAnswer};
 use rookery_protocol::{MatchId, NodeName};
 
@@ -43,7 +44,10 @@ impl Pinned {
 #[boxed]
 impl Matches {
     /// Moves up to so many matches to a node, first those of which it has a copy. Zones stay: the leader places them. Returns how many moved.
-    pub async fn shed_matches(self: &Arc<Self>, to: &NodeName, count: usize) -> u64 {
+    ///
+    /// # Errors
+    /// Why one of them stays, if none has moved.
+    pub async fn shed_matches(self: &Arc<Self>, to: &NodeName, count: usize) -> Result<u64, Refusal> {
         let movable = |has_copy: bool| {
             let fits = |listing: &Listing| {
                 listing.is_capturable && !listing.is_zone && is_backed_up_on(listing, to) == has_copy
@@ -78,14 +82,19 @@ impl Matches {
             .and_then(|region| self.abroad().remove(&region))
             .unwrap_or_default();
         chosen.truncate(count);
-        self.move_all(chosen, to).await
+        self.move_all(chosen, to).await.unwrap_or_default()
     }
 
-    async fn move_all(self: &Arc<Self>, chosen: Vec<MatchId>, to: &NodeName) -> u64 {
+    async fn move_all(self: &Arc<Self>, chosen: Vec<MatchId>, to: &NodeName) -> Result<u64, Refusal> {
         let moves = stream::iter(chosen)
             .map(|match_id| hand_over(Arc::clone(self), match_id, to.clone(), MoveCause::Rebalance));
         let answers: Vec<PeerAnswer> = moves.buffer_unordered(MOVED_AT_ONCE).collect().await;
-        answers.iter().filter(|answer| **answer == PeerAnswer::Done).count() as u64
+        let moved = answers.iter().filter(|answer| **answer == PeerAnswer::Done).count() as u64;
+        let refusal = answers.into_iter().find_map(|answer| match answer {
+            PeerAnswer::Refused(refusal) if moved == 0 && refusal.code != ErrorCode::MatchClosed => Some(refusal),
+            _ => None,
+        });
+        refusal.map_or(Ok(moved), Err)
     }
 
     /// Has up to so many matches replace their backup on one node by one on another. Returns how many begin to.

@@ -62,6 +62,10 @@ impl Matches {
             }
             if pulse.is_some_and(|pulse| pulse.mark == 0) {
                 after = None;
+                self.context
+                    .metrics()
+                    .matches_unrestored
+                    .set(self.unrestored.keep([]) as i64);
                 tries.forget_old(self.context.now_ms());
                 continue;
             }
@@ -74,6 +78,13 @@ impl Matches {
                 continue;
             };
             let is_full = rows.len() == STARTING_AT_ONCE as usize;
+            if after.is_none() && !is_full {
+                self.unrestored.keep(rows.iter().map(|row| row.id));
+            }
+            self.context
+                .metrics()
+                .matches_unrestored
+                .set(self.unrestored.len() as i64);
             after = rows.last().map(|last| last.id).filter(|_| is_full);
             tries.forget_old(self.context.now_ms());
             for row in rows {
@@ -136,11 +147,15 @@ impl Matches {
         let saved_at_ms = match begun {
             Ok(saved_at_ms) => saved_at_ms,
             // The match is not lost: it resumes once the store answers, or its module is signed.
-            Err(refusal) if row.incarnation > 0 && may_pass(&refusal) => return Err(refusal),
+            Err(refusal) if row.incarnation > 0 && may_pass(&refusal) => {
+                self.unrestored.note(&row, &refusal);
+                return Err(refusal);
+            }
             // Or once its module is written again, or an operator has chosen another version.
             Err(refusal) if row.incarnation > 0 && is_missing(&refusal) => {
                 let why = format!("the match cannot be restored: {}", refusal.message);
                 (self.logs).trouble(match_id, &row.module, &Occurrence::new(TroubleKind::SaveFailed, &why));
+                self.unrestored.note(&row, &refusal);
                 return Err(refusal);
             }
             Err(refusal) => {
@@ -227,6 +242,9 @@ impl Matches {
                 self.context.store().hold(row);
                 self.executor().release(match_id);
                 if row.incarnation > 0 {
+                    self.unrestored.forget(match_id);
+                    // Its last owner may have woken it for an upgrade.
+                    self.waking.note_change();
                     self.context.metrics().matches_taken_over.inc();
                     let pause = saved_at_ms.map(|at_ms| self.context.unix_ms().saturating_sub(at_ms));
                     if let Some(pause_ms) = pause {

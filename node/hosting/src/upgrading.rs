@@ -199,6 +199,7 @@ async fn try_and_switch(matches: &Arc<Matches>, row: &MatchRow, module: Module, 
             switched => break switched?,
         }
     }
+    matches.logs.note_upgrade(match_id);
     matches.context.metrics().match_upgraded(UpgradeOutcome::Done);
     Ok(())
 }
@@ -227,6 +228,8 @@ pub(super) async fn switch(matches: &Matches, match_id: MatchId, module: Module,
             // Trouble that the new version still has is news to its author.
             matches.logs.close_ledger(match_id);
             matches.executor.thaw(match_id, epoch);
+            // Whoever hears of the upgrade must find the new version in lists.
+            matches.executor.listed(match_id).await;
             matches
                 .context
                 .metrics()

@@ -255,7 +255,7 @@ impl Mods {
             if state
                 .mods
                 .get(&row.name)
-                .is_some_and(|before| before.version != row.version)
+                .is_some_and(|before| row.digest.is_some() && before.digest != row.digest)
             {
                 state.log.forget_trouble(&row.name);
             }

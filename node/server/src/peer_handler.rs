@@ -262,6 +262,7 @@ fn summary(node: &Receivers) -> NodeSummary {
         summary.saved_as_images = node.matches.saved_as_images();
         summary.waiting = node.matches.waiting();
     }
+    summary.waiting.extend(node.matches.unrestored());
     summary
 }
 

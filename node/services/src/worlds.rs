@@ -180,8 +180,16 @@ impl Worlds {
     /// # Errors
     /// `unavailable`.
     pub async fn view(&self) -> Result<WorldsView, Refusal> {
-        let worlds = self.overview(CACHED_FOR).await?.iter().map(world_view).collect();
-        Ok(WorldsView { worlds })
+        let worlds = self.overview(CACHED_FOR).await?;
+        let unanswered = worlds
+            .iter()
+            .flat_map(|world| &world.zones)
+            .filter(|zone| zone.is_unanswered);
+        let owners = unanswered.filter_map(|zone| Some(zone.row.as_ref()?.owner.name.to_string()));
+        Ok(WorldsView {
+            worlds: worlds.iter().map(world_view).collect(),
+            unanswered: BTreeSet::from_iter(owners).into_iter().collect(),
+        })
     }
 
     /// Answers another node about zones that run here, with the leader's report if this node leads.

@@ -76,6 +76,7 @@ mod sleepers;
 mod succession;
 mod tickets;
 mod tombstones;
+mod upgrades;
 mod values;
 pub mod visit;
 mod zones;
@@ -163,6 +164,7 @@ pub use self::tickets::{
     BackfillClaim, Claim, Claimed, DepthRow, FormedPlayer, NewTicket, NewTickets, PoolRow, QueueOutcome, SweepOutcome,
     TicketRow, TicketStatus,
 };
+pub use self::upgrades::{LeftBehind, MissedUpgrade, OwedUpgrade};
 pub use self::values::{Expect, Scan, ValueChange, ValueKey, ValueRow, ValueWrite, WriteOutcome};
 pub use self::zones::ZoneRow;
 

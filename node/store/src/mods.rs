@@ -62,6 +62,9 @@ pub struct ModRow {
     pub modder: String,
     pub state: ModState,
     pub version: String,
+    /// That of its newest version, since authors publish a fix under the same `version`.
+    #[serde(default)]
+    pub digest: Option<String>,
     pub texts: ModTexts,
     pub has_match: bool,
     pub is_approved: bool,
@@ -145,9 +148,12 @@ const RAISE: Sql = Sql::both(
 const MARK: Sql = Sql::both("select mark from mod_state");
 
 const CHANGED_MODDERS: Sql = Sql::both("select * from modders where changed > $1 order by changed limit $2");
-const CHANGED_MODS: Sql = Sql::both("select * from mods where changed > $1 order by changed limit $2");
+const CHANGED_MODS: Sql = Sql::both(
+    "select *, (select digest from module_heads h where h.name = mods.name) as digest from mods where changed > $1 order by changed limit $2",
+);
 const READ_MODDER: Sql = Sql::both("select * from modders where name = $1");
-const READ_MOD: Sql = Sql::both("select * from mods where name = $1");
+const READ_MOD: Sql =
+    Sql::both("select *, (select digest from module_heads h where h.name = $1) as digest from mods where name = $1");
 
 const COUNT_MODDERS: Sql = Sql::both(
     "select (select count(*) from modders) as modders, (select count(*) from operator_tokens where name = $1) as operators",
@@ -462,6 +468,7 @@ fn mod_row(row: &Row) -> Result<ModRow, StoreError> {
             _ => ModState::Removed,
         },
         version: row.get("version")?,
+        digest: row.get("digest")?,
         texts: ModTexts {
             title: row.get("title")?,
             author: row.get("author")?,

@@ -69,6 +69,10 @@ pub enum ModuleRemoval {
     },
     /// The module is the newest of its name, and there are other versions. Nothing was removed.
     Newest,
+    /// So many sleeping matches are upgraded to it when they wake.
+    Awaited {
+        matches: u64,
+    },
 }
 
 /// A module without its bytes.
@@ -195,6 +199,14 @@ const USES: Sql = Sql::both(
     "select (select count(*) from matches where digest = $2 and ended_at is null) as matches,
             (select count(*) from modules where name = $1 and digest <> $2) as others,
             (select count(*) from module_heads where name = $1 and digest = $2) as heads",
+);
+
+/// The sleepers that get a version when they wake, and the matches that have woken and are still owed it.
+const AWAITING: Sql = Sql::both(
+    "select cast(coalesce(sum(case when u.module like '@%' then 1 else (
+         select count(*) from matches m where m.owner = '_asleep_' and m.ended_at is null and m.module = u.module and m.digest <> u.digest
+             and (select slept_at from sleepers s where s.match_id = m.id) <= u.ordered_at) end), 0) as bigint) as matches
+     from sleeper_upgrades u where u.digest = $1",
 );
 
 const NEWEST: Sql = Sql::both(
@@ -550,6 +562,11 @@ pub(crate) async fn remove(
     }
     if uses.unsigned("heads")? > 0 && uses.unsigned("others")? > 0 {
         return Ok(ModuleRemoval::Newest);
+    }
+    let awaiting = transaction.row(&AWAITING, args![digest.as_str()]).await?;
+    let matches = awaiting.map_or(Ok(0), |row| row.unsigned("matches"))?;
+    if matches > 0 {
+        return Ok(ModuleRemoval::Awaited { matches });
     }
     transaction.rows(&DELETE_HEAD, both()).await?;
     transaction.rows(&DELETE_SIGNATURES, args![digest.as_str()]).await?;

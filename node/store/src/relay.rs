@@ -127,6 +127,6 @@ served! {
     discard_parked_served park_matches_served
     count_sleepers_of_served note_wake_failure_served played_matches_served read_sleepers_served sleep_matches_served
     read_sleeper_state_served reincarnate_sleeper_served rouse_sleepers_of_served
-    matches_awaiting_served write_sleeper_upgrade_served
+    matches_awaiting_served owe_upgrade_served settle_upgrade_served write_sleeper_upgrade_served
     write_release_served write_swaps_served write_value_served
 }

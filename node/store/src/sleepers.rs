@@ -84,6 +84,8 @@ pub struct PlayedMatch {
 pub struct SleeperCount {
     pub all: u64,
     pub troubled: u64,
+    /// The matches that have woken, and whose upgrade has no outcome yet.
+    pub owed_upgrades: u64,
 }
 
 /// Each row `[id, epoch, time until it wakes, players, label, awaited, where its state begins in $3, its length]`.
@@ -160,7 +162,8 @@ const DUE: Sql = Sql::both(
 );
 
 const COUNT: Sql = Sql::both(
-    "select (select count(*) from sleepers) as sleepers, (select count(*) from sleepers where trouble is not null) as troubled",
+    "select (select count(*) from sleepers) as sleepers, (select count(*) from sleepers where trouble is not null) as troubled,
+         (select count(*) from sleeper_upgrades where module like '@%') as owed",
 );
 
 /// $3 is 1 if the failure counts. A timer that is far away stays as it is.
@@ -298,6 +301,7 @@ impl Store {
         Ok(SleeperCount {
             all: row.unsigned("sleepers")?,
             troubled: row.unsigned("troubled")?,
+            owed_upgrades: row.unsigned("owed")?,
         })
     }
 

@@ -23,6 +23,10 @@ impl ZoneRow {
         super::matches::row::is_nobody(&self.owner)
     }
 
+    pub fn is_parked(&self) -> bool {
+        self.owner.generation == super::matches::row::PARKED_GENERATION && !self.is_sleeping()
+    }
+
     /// Its part of the mark of [`Sign::Zones`](crate::Sign::Zones).
     pub fn mark(&self) -> u64 {
         2 * self.epoch + u64::from(self.status == MatchStatus::Running)

@@ -183,13 +183,17 @@ impl OpsClient {
         })
     }
 
-    /// Has the sleeping matches of a module upgraded when they wake, and returns how many they are.
-    pub fn upgrade_sleeping(&self, route: &str, request: &UpgradeSleepingRequest) -> Result<u64, OpsError> {
+    /// Has the sleeping matches of a module upgraded when they wake, and returns how many they are, and which others are left.
+    pub fn upgrade_sleeping(
+        &self,
+        route: &str,
+        request: &UpgradeSleepingRequest,
+    ) -> Result<UpgradingSleeping, OpsError> {
         match self.post::<UpgradingSleeping>(route, request) {
             // Nothing sleeps in a cluster of 0.4.0.
-            Err(OpsError::Refused(refusal)) if refusal.code == ErrorCode::UnknownType => Ok(0),
-            Err(OpsError::NotOurs { status: 404 | 405, .. }) => Ok(0),
-            answer => answer.map(|answer| answer.matches),
+            Err(OpsError::Refused(refusal)) if refusal.code == ErrorCode::UnknownType => Ok(Default::default()),
+            Err(OpsError::NotOurs { status: 404 | 405, .. }) => Ok(Default::default()),
+            answer => answer,
         }
     }
 

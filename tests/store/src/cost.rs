@@ -62,7 +62,7 @@ const TRUE_STATISTICS: &str = "
     reindex index matches_live_digest; analyze matches";
 
 /// Statements that are meant to read sleepers.
-const OF_ALL_MATCHES: &[&str] = &["sleepers.rs COUNT_BEHIND"];
+const OF_ALL_MATCHES: &[&str] = &["sleepers.rs COUNT_BEHIND", "modules.rs AWAITING", "upgrades.rs LEFT"];
 
 enum Verdict {
     Cheap,

@@ -145,7 +145,11 @@ async fn an_alarm_is_due_at_its_time_and_gives_up_after_failures(place: &Place) 
     assert_eq!(due(year_ms).await, [late]);
     assert_eq!(
         store.count_sleepers().await.unwrap(),
-        SleeperCount { all: 3, troubled: 1 }
+        SleeperCount {
+            all: 3,
+            troubled: 1,
+            owed_upgrades: 0
+        }
     );
     assert_eq!(store.list_troubled_sleepers(None, 9).await.unwrap()[0].row.id, soon);
     let page = store.list_sleepers(None, 2).await.unwrap();
@@ -207,6 +211,41 @@ async fn an_upgrade_reaches_those_that_slept_when_it_was_ordered_until_a_rollbac
     let after = sleeper(&store, |_| {}).await;
     assert_eq!(read(&store, before).await.unwrap().upgrade, Some((new.digest, false)));
     assert_eq!(read(&store, after).await.unwrap().upgrade, None);
+
+    let left = store.left_behind("duel", new.digest, 9).await.unwrap();
+    assert_eq!((left.count, left.sleeping, left.rows[0].0.id), (1, 1, after));
+    assert_eq!(
+        store
+            .live_matches_of_module("duel", Some(new.digest), 9)
+            .await
+            .unwrap()
+            .len(),
+        2
+    );
+    assert!(store.missed_upgrades().await.unwrap().is_empty());
+
+    store.owe_upgrade(before, "duel".into()).await.unwrap();
+    let asleep = read(&store, before).await.unwrap().row;
+    let woken = wake(&store, &asleep, "b").await;
+    let owed = store.owed_upgrades(0).await.unwrap();
+    assert!(owed.len() == 1 && (owed[0].id, owed[0].to, owed[0].is_ordered) == (before, new.digest, true));
+    assert!(store.missed_upgrades().await.unwrap().is_empty());
+    store.settle_upgrade(before).await.unwrap();
+    assert_eq!(store.missed_upgrades().await.unwrap()[0].example, before);
+    store.sleep_matches(&[sleep_of(&woken)], None).await.unwrap();
+    store.order_sleeper_upgrade("duel", new.digest, false).await.unwrap();
+    let newest = modules::module("duel", 9);
+    modules::put(&store, &newest).await;
+    assert_eq!(
+        store.remove_module("duel", &new.digest).await.unwrap(),
+        ModuleRemoval::Awaited { matches: 2 }
+    );
+    assert!(
+        store
+            .move_module_head("duel", &newest.digest, &new.digest)
+            .await
+            .unwrap()
+    );
 
     assert!(store.awake_module_matches().await.unwrap().is_empty());
     assert_eq!(

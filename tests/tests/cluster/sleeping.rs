@@ -8,6 +8,8 @@ use rookery_tests::harness::{
 };
 use serde_json::{Value, json};
 
+use super::outcomes::ends_with;
+
 const SLEEPER: &str = include_str!("../../guests/sleeper/match.js");
 const DAY_MS: u64 = 86_400_000;
 
@@ -521,6 +523,89 @@ async fn an_upgrade_wakes_no_sleeper_and_reaches_each_before_its_timer_unless_it
 
     command(&cluster, 0, "module rollback sleeper").await;
     assert_eq!(visit(&ana, &spared).await["diary"], json!([]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sleepers_upgrade_outlasts_a_crash_at_its_wake_and_a_failed_one_is_shown_until_one_succeeds() {
+    let mut cluster = started(1).await;
+    let (_, ana) = player(&cluster).await;
+    let [refusing, crashing] = [
+        sleeper(&cluster, &ana, &[json!(["note", "refuses"])]).await,
+        sleeper(&cluster, &ana, &[]).await,
+    ];
+    let second = SLEEPER.replace("EDITION = 1", "EDITION = 2");
+    publish(
+        &cluster,
+        &second.replace("if (this.isUnloadable)", "if (this.diary.includes('refuses'))"),
+    )
+    .await;
+    command(&cluster, 0, "match upgrade --all --wait 0s").await;
+    assert!(!command(&cluster, 0, "status").await.contains("not upgraded"));
+
+    // The node gets as far as the claim.
+    let mut database = SqlConnection::open(cluster.store_url()).await;
+    database
+        .run("create trigger kept before update of digest on matches begin select raise(ignore); end")
+        .await;
+    command(&cluster, 0, &format!("match wake {crashing}")).await;
+    cluster.node_mut(0).kill();
+    database.run("drop trigger kept").await;
+    cluster.restart(0).await;
+    eventually("it is upgraded after all", async || {
+        cluster.ops(0).match_view(&crashing).await["version"] == "2.0.0"
+    })
+    .await;
+
+    command(&cluster, 0, &format!("match wake {refusing}")).await;
+    let line = format!("not upgraded: match {refusing} of sleeper");
+    eventually("the status has the failure", async || {
+        command(&cluster, 0, "status").await.contains(&line)
+    })
+    .await;
+    let has_failed = async || {
+        command(&cluster, 0, &format!("match show {refusing}"))
+            .await
+            .contains("upgrade_failed")
+    };
+    eventually("the match has the failure", &has_failed).await;
+    publish(&cluster, &SLEEPER.replace("EDITION = 1", "EDITION = 3")).await;
+    command(&cluster, 0, &format!("match upgrade {refusing}")).await;
+    assert!(!has_failed().await);
+    asleep(&cluster, &refusing).await;
+    assert!(!has_failed().await);
+    assert!(!command(&cluster, 0, "status").await.contains("not upgraded"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_version_that_sleepers_are_to_get_stays_and_an_upgrade_fails_for_one_that_cannot_wake() {
+    let cluster = started(1).await;
+    let (_, ana) = player(&cluster).await;
+    let [waiting, damaged] = [sleeper(&cluster, &ana, &[]).await, sleeper(&cluster, &ana, &[]).await];
+    publish(&cluster, &SLEEPER.replace("EDITION = 1", "EDITION = 2")).await;
+    command(&cluster, 0, "match upgrade --all --wait 0s").await;
+    publish(&cluster, &SLEEPER.replace("EDITION = 1", "EDITION = 3")).await;
+    let second = asleep(&cluster, &waiting).await["sleep"]["upgrades_to"].take();
+    let remove = format!("module remove sleeper@{}", second.as_str().unwrap());
+    ends_with(&cluster, &remove, 1, &["rookery match upgrade --all --module sleeper"]).await;
+
+    let mut database = SqlConnection::open(cluster.store_url()).await;
+    database
+        .run(&format!(
+            "update sleepers set state = substr(state, 1, 99) where match_id = '{damaged}'"
+        ))
+        .await;
+    ends_with(&cluster, &format!("match wake {damaged}"), 1, &[]).await;
+    let left = format!("match {damaged} keeps its version: it sleeps and cannot be woken");
+    ends_with(&cluster, "match upgrade --all --module sleeper", 1, &[&left]).await;
+    let removed = async || {
+        cluster
+            .ops(0)
+            .delete(&remove.replace("module remove ", "/v1/modules/"))
+            .await
+            .0
+            == 200
+    };
+    eventually("no sleeper is to get it any more", removed).await;
 }
 
 /// Has a sleeper woken by its alarm, and returns the fields of its view that [`asleep_again`] reads.

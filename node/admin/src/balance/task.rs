@@ -66,7 +66,7 @@ impl Balancer {
             };
             let plan = balance.step(context.now_ms(), &survey);
             if !plan.is_empty() {
-                match self.order(plan).await {
+                match self.order(plan).await.0 {
                     done if done == Rebalanced::default() => balance = Balance::default(),
                     Rebalanced {
                         matches,
@@ -82,10 +82,16 @@ impl Balancer {
     /// Carries out one round at once, however little the nodes differ.
     ///
     /// # Errors
-    /// `unavailable`, with the node or the store that it waits for, or if matches that could return to their regions did not.
+    /// `unavailable`, with the node or the store that it waits for, or if matches that could move or return to their regions did not.
     pub async fn round(&self) -> Result<Rebalanced, Refusal> {
         let survey = self.survey(&self.settled_members()?).await?;
-        let done = self.order(round_now(&survey)).await;
+        let (done, failure) = self.order(round_now(&survey)).await;
+        if let Some(failure) = failure.filter(|_| done == Rebalanced::default()) {
+            return Err(Refusal::new(
+                ErrorCode::Unavailable,
+                format!("the nodes are still uneven: {failure}"),
+            ));
+        }
         let abroad = |survey: &Survey| {
             survey
                 .values()
@@ -140,29 +146,39 @@ impl Balancer {
         }
     }
 
-    async fn order(&self, plan: Plan) -> Rebalanced {
+    /// Returns what was moved, and why one of the nodes has not carried out its orders.
+    async fn order(&self, plan: Plan) -> (Rebalanced, Option<String>) {
         let mut asking = JoinSet::new();
         for (node, orders) in plan {
             let peers = self.peers.clone();
-            asking.spawn(async move { peers.ask(&node, &PeerRequest::Shed { orders }, SHED_WITHIN).await });
+            asking.spawn(async move { (peers.ask(&node, &PeerRequest::Shed { orders }, SHED_WITHIN).await, node) });
         }
-        let mut done = Rebalanced::default();
-        for answer in asking.join_all().await {
-            if let Ok(PeerAnswer::Shed {
-                matches,
-                backups,
-                sessions,
-            }) = answer
-            {
-                done += Rebalanced {
+        let (mut done, mut failure) = (Rebalanced::default(), None);
+        for (answer, node) in asking.join_all().await {
+            match answer {
+                Ok(PeerAnswer::Shed {
                     matches,
                     backups,
                     sessions,
-                    abroad: 0,
-                };
+                }) => {
+                    done += Rebalanced {
+                        matches,
+                        backups,
+                        sessions,
+                        abroad: 0,
+                    };
+                }
+                Ok(PeerAnswer::Refused(refusal)) | Err(refusal) => {
+                    let reason = refusal.details.get("reason").and_then(|reason| reason.as_str());
+                    failure = Some(format!(
+                        "{node} has moved nothing: {}",
+                        reason.unwrap_or(&refusal.message)
+                    ));
+                }
+                Ok(_) => {}
             }
         }
-        done
+        (done, failure)
     }
 
     /// What this node holds.
@@ -191,9 +207,13 @@ impl Balancer {
     /// Carries out this node's orders of one round.
     pub async fn shed(&self, orders: Vec<Shed>) -> PeerAnswer {
         let (mut matches, mut backups, mut sessions) = (0, 0, 0);
+        let mut failure = None;
         for order in orders {
             match order {
-                Shed::Matches { to, count } => matches += self.hub.matches().shed_matches(&to, count as usize).await,
+                Shed::Matches { to, count } => match self.hub.matches().shed_matches(&to, count as usize).await {
+                    Ok(moved) => matches += moved,
+                    Err(refusal) => failure = Some(refusal),
+                },
                 Shed::Abroad { to, count } => matches += self.hub.matches().send_home(&to, count as usize).await,
                 Shed::Backups { from, to, count } => {
                     backups += self.hub.matches().shed_backups(&from, &to, count as usize)
@@ -201,10 +221,13 @@ impl Balancer {
                 Shed::Sessions { to, count } => sessions += self.shed_sessions(&to, count as usize),
             }
         }
-        PeerAnswer::Shed {
-            matches,
-            backups,
-            sessions,
+        match failure.filter(|_| matches + backups + sessions == 0) {
+            Some(refusal) => PeerAnswer::Refused(refusal),
+            None => PeerAnswer::Shed {
+                matches,
+                backups,
+                sessions,
+            },
         }
     }
 

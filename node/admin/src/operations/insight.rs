@@ -26,19 +26,20 @@ impl Operator {
             let message = format!("the match of a mod logs for its modder: see `rookery mod logs {modder}`");
             return Err(Refusal::new(ErrorCode::MatchNotFound, message));
         }
-        let lines = logs::read(&self.parts.peers, self.parts.context.store(), row.id, after_us).await?;
+        let (lines, unanswered) = logs::read(&self.parts.peers, self.parts.context.store(), row.id, after_us).await?;
         Ok(LogPage {
             id: row.id,
             status: row.status.as_str().into(),
             cursor: lines.last().map_or(after_us, |line| line.at_us).to_string(),
             lines: Vec::from_iter(lines.into_iter().filter(|line| line.trouble.is_none())),
+            unanswered,
         })
     }
 
     /// The last failed calls that the log of a match tells of, oldest first, and its counts of trouble.
     pub(super) async fn logged_trouble(&self, match_id: MatchId) -> Result<(Vec<MatchFailure>, Vec<Trouble>), Refusal> {
-        let lines = logs::read(&self.parts.peers, self.parts.context.store(), match_id, 0).await?;
-        let trouble = logs::merged(lines.iter().filter_map(|line| line.trouble.as_deref().cloned()));
+        let (lines, _) = logs::read(&self.parts.peers, self.parts.context.store(), match_id, 0).await?;
+        let trouble = logs::current_trouble(lines.iter().filter_map(|line| line.trouble.as_deref().cloned()));
         let mut failures: Vec<MatchFailure> = lines.into_iter().filter_map(|line| Some(*line.failure?)).collect();
         failures.drain(..failures.len().saturating_sub(FAILURES_MAX));
         Ok((failures, trouble))

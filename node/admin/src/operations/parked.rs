@@ -18,12 +18,16 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 impl Operator {
     /// Up to `limit` parked matches after this id; none if the store does not say in time.
-    pub(super) async fn parked_matches(&self, mut after: Option<MatchId>, limit: u32) -> Vec<MatchView> {
+    pub(super) async fn parked_matches(&self, mut after: Option<MatchId>, limit: u32) -> Option<Vec<MatchView>> {
+        if self.parts.member.impairment().is_some() {
+            return None;
+        }
         let (store, mut views) = (self.parts.context.store(), Vec::new());
         let reading = async {
-            while views.len() < limit as usize && self.parts.member.impairment().is_none() {
+            while views.len() < limit as usize {
                 let entries = store.list_parked(after, limit).await.ok()?;
-                after = Some(entries.last()?.id);
+                let Some(last) = entries.last() else { break };
+                after = Some(last.id);
                 let ids = Vec::from_iter(entries.iter().map(|entry| entry.id));
                 let mut rows = store.read_matches(&ids).await.ok()?;
                 for entry in entries {
@@ -31,14 +35,15 @@ impl Operator {
                     let row = rows.remove(&entry.id).filter(|row| row.status.is_live());
                     views.extend(row.map(|row| MatchView {
                         players: entry.players as u32,
+                        unresumed: self.parts.matches.why_unresumed(entry.id),
                         ..view_of_row(row)
                     }));
                 }
             }
             Some(())
         };
-        let _ = tokio::time::timeout(VIEW_TIMEOUT, reading).await;
-        views
+        tokio::time::timeout(VIEW_TIMEOUT, reading).await.ok()??;
+        Some(views)
     }
 
     /// A match's row. A parked match is resumed first, if a node can.

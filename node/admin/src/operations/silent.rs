@@ -3,15 +3,17 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use rookery_cluster::member::node_id;
+use rookery_cluster::member::{life_of, node_id};
 use rookery_cluster::roll::Silent;
+use rookery_config::Service;
+use rookery_gossip::MemberState;
 use rookery_hosting::modules::unavailable;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 
 use super::views::view_of_row;
 use super::{Operator, OperatorParts, VIEW_TIMEOUT};
-use crate::ops::view::{MatchView, SilentView};
+use crate::ops::view::{MatchView, SilentView, WorldView};
 
 impl Operator {
     /// Nothing if the store does not say in time: the rest of a view is needed most when it is away.
@@ -36,30 +38,52 @@ impl Operator {
             .collect()
     }
 
-    /// The matches after this id whose owners have stranded some, up to `limit` of each owner, as their rows describe them.
-    pub(super) async fn stranded_matches(&self, after: Option<MatchId>, limit: u32) -> Vec<MatchView> {
-        let owners: BTreeSet<NodeLife> = self
-            .silent()
-            .await
-            .stranded
-            .into_iter()
-            .map(|pair| pair.owner)
-            .collect();
-        let mut views = Vec::new();
-        for owner in &owners {
-            let rows = self
-                .parts
-                .context
-                .store()
-                .live_matches_of(owner, after, limit)
-                .await
-                .unwrap_or_default();
-            views.extend(rows.into_iter().map(|row| MatchView {
-                waits: Some("owner".into()),
-                ..view_of_row(row)
-            }));
+    /// The matches after this id of the nodes that did not answer, are dead or have stranded some, as their rows describe them. There are
+    /// up to `limit` of each owner, and none if the store does not say in time.
+    pub(super) async fn unanswered_matches(
+        &self,
+        unanswered: &[String],
+        after: Option<MatchId>,
+        limit: u32,
+    ) -> Option<Vec<MatchView>> {
+        let members = self.parts.context.cluster().members().borrow().clone();
+        let mute = members.iter().filter(|member| {
+            member.state == MemberState::Dead || unanswered.iter().any(|name| name == member.peer.node.as_str())
+        });
+        let mut owners = BTreeSet::from_iter(mute.filter_map(|member| life_of(&member.peer)));
+        owners.extend(self.silent().await.stranded.into_iter().map(|pair| pair.owner));
+        let reading = async {
+            let mut views = Vec::new();
+            for owner in &owners {
+                let rows = self.parts.context.store().live_matches_of(owner, after, limit).await;
+                views.extend(rows.ok()?.into_iter().map(|row| MatchView {
+                    waits: Some("owner".into()),
+                    ..view_of_row(row)
+                }));
+            }
+            Some(views)
+        };
+        tokio::time::timeout(VIEW_TIMEOUT, reading).await.ok()?
+    }
+
+    /// The worlds that are not online; none if that is not known in time.
+    pub(super) async fn offline_worlds(&self) -> Vec<WorldView> {
+        let OperatorParts {
+            context,
+            member,
+            services,
+            ..
+        } = &self.parts;
+        let has_worlds = context.check_service(Service::Worlds).is_ok() && !context.game_settings().worlds.is_empty();
+        if !has_worlds || member.impairment().is_some() {
+            return Vec::new();
         }
-        views
+        // The view itself waits a second for an owner that does not answer.
+        let view = tokio::time::timeout(2 * VIEW_TIMEOUT, services.worlds.view()).await;
+        let mut worlds = view.ok().and_then(Result::ok).unwrap_or_default().worlds;
+        worlds.retain(|world| !world.online);
+        worlds.iter_mut().for_each(|world| world.zones.clear());
+        worlds
     }
 
     /// Declares a node dead that will not return, so that nobody waits for its leases to expire.

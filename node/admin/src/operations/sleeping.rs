@@ -20,29 +20,26 @@ const ASLEEP_WITHIN: Duration = Duration::from_secs(3);
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(50);
 
 impl Operator {
-    /// Up to `limit` sleeping matches after this id. Beside other matches they are left out if the store does not say in time.
+    /// Up to `limit` sleeping matches after this id. Beside other matches there are none if the store does not say in time.
     pub(super) async fn sleeping_matches(
         &self,
         after: Option<MatchId>,
         limit: u32,
         which: Option<Sleeping>,
-    ) -> Result<Vec<MatchView>, Refusal> {
+    ) -> Result<Option<Vec<MatchView>>, Refusal> {
         let store = self.parts.context.store();
         let sleepers = match which {
             Some(Sleeping::None) => Ok(Vec::new()),
             Some(Sleeping::Only) => store.list_sleepers(after, limit).await,
             Some(Sleeping::Unwakeable) => store.list_troubled_sleepers(after, limit).await,
-            None if self.parts.member.impairment().is_some() => Ok(Vec::new()),
-            None => {
-                let read = tokio::time::timeout(VIEW_TIMEOUT, store.list_sleepers(after, limit)).await;
-                Ok(read.ok().and_then(Result::ok).unwrap_or_default())
-            }
+            None if self.parts.member.impairment().is_some() => return Ok(None),
+            None => match tokio::time::timeout(VIEW_TIMEOUT, store.list_sleepers(after, limit)).await {
+                Ok(Ok(sleepers)) => Ok(sleepers),
+                Ok(Err(_)) | Err(_) => return Ok(None),
+            },
         };
-        Ok(sleepers
-            .map_err(|error| unavailable(&error))?
-            .into_iter()
-            .map(view_of_sleeper)
-            .collect())
+        let sleepers = sleepers.map_err(|error| unavailable(&error))?;
+        Ok(Some(sleepers.into_iter().map(view_of_sleeper).collect()))
     }
 
     /// The view of a match whose row says that it sleeps; none if it has woken since.
@@ -157,8 +154,8 @@ impl Operator {
             .store()
             .order_sleeper_upgrade(&module, to, force)
             .await;
-        let matches = ordered.map_err(|error| unavailable(&error))?;
-        Ok(UpgradingSleeping { matches })
+        let asleep = ordered.map_err(|error| unavailable(&error))?;
+        self.left_by_order(&module, to, asleep).await
     }
 }
 

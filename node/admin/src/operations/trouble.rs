@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::StreamExt;
+use rookery_cluster::peers::Gathered;
 use rookery_hosting::logs;
 use rookery_protocol::MatchId;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
@@ -20,12 +21,15 @@ impl Operator {
     pub(super) async fn with_stored_trouble(&self, match_id: MatchId, own: Vec<Trouble>) -> Vec<Trouble> {
         let lines = self.parts.context.store().read_log(match_id, 0).await;
         let stored = lines.into_iter().flatten().filter_map(|line| Some(*line.trouble?));
-        logs::merged(own.into_iter().chain(stored))
+        logs::current_trouble(own.into_iter().chain(stored))
     }
 
     pub(super) async fn trouble_view(&self) -> TroubleView {
         let peers = &self.parts.peers;
-        let mut answers = peers.ask_all_within(&PeerRequest::Trouble, ASK_TIMEOUT).await;
+        let Gathered {
+            mut answers,
+            unanswered,
+        } = peers.gather(&PeerRequest::Trouble, ASK_TIMEOUT).await;
         let here = peers.ask_here(PeerRequest::Trouble).await;
         answers.push((self.parts.context.local().name.clone(), here));
         let (mut nodes, mut sums) = (Vec::new(), BTreeMap::<_, ModuleTrouble>::new());
@@ -44,7 +48,11 @@ impl Operator {
         nodes.sort();
         let mut trouble = Vec::from_iter(sums.into_values());
         self.add_stored_examples(&mut trouble).await;
-        TroubleView { trouble, nodes }
+        TroubleView {
+            trouble,
+            nodes,
+            unanswered,
+        }
     }
 
     async fn add_stored_examples(&self, all: &mut [ModuleTrouble]) {

@@ -31,6 +31,9 @@ pub struct LogPage {
     pub lines: Vec<LogLine>,
     /// What to ask with for the lines that come later.
     pub cursor: String,
+    /// The nodes that did not answer. Lines that they have not stored yet are missing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unanswered: Vec<String>,
 }
 
 /// `GET /v1/trouble`.
@@ -40,6 +43,9 @@ pub struct TroubleView {
     pub trouble: Vec<ModuleTrouble>,
     /// The nodes whose counts are included, each since its start.
     pub nodes: Vec<String>,
+    /// The nodes that did not answer, and whose counts are missing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unanswered: Vec<String>,
 }
 
 #[derive(Debug, Deserialize, JsonSchema)]

@@ -5,6 +5,7 @@ pub mod view;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Json;
 use axum::body::Bytes;
@@ -20,8 +21,8 @@ use rookery_protocol::mods::modder_of;
 use rookery_store::{MODDERS_MAX, ModChange, ModState, ModderChange, ModderChanged, OperatorRow};
 
 use self::view::{
-    ApprovalRequest, LogRequest, ModLog, ModderDetail, ModdersPage, ModdersRequest, Removal, SuspensionRequest,
-    TermsRequest,
+    ApprovalRequest, LogRequest, ModLog, ModderDetail, ModdersPage, ModdersRequest, Removal, Suspended,
+    SuspensionRequest, TermsRequest,
 };
 use super::api::{Api, Class, Done, Route};
 use super::failure::Answer;
@@ -29,6 +30,9 @@ use super::operations::Operations;
 use super::request::{Node, PAGE_LEN, read};
 
 const REASON_CHARS_MAX: usize = 200;
+
+/// How long a suspension waits for its matches to end. Nodes read it within two seconds.
+const ENDED_WITHIN: Duration = Duration::from_secs(10);
 
 type Name = Result<Path<String>, PathRejection>;
 
@@ -69,6 +73,7 @@ pub(super) fn api<O: Operations>() -> Api<O> {
                 "Suspends a modder or a mod, or lets them run again",
             )
             .body::<SuspensionRequest>()
+            .answer::<Suspended>()
             .noting(&["suspended"]),
             suspend::<O>,
         )
@@ -172,7 +177,11 @@ async fn log<O: Operations>(
     Ok(Json(view::log(node.backend()?, &modder, request).await))
 }
 
-async fn suspend<O: Operations>(State(node): Node<O>, name: Name, body: Result<Bytes, BytesRejection>) -> Answer<Done> {
+async fn suspend<O: Operations>(
+    State(node): Node<O>,
+    name: Name,
+    body: Result<Bytes, BytesRejection>,
+) -> Answer<Suspended> {
     let SuspensionRequest { suspended, reason } = read(body)?;
     let reason = reason.unwrap_or_default();
     if reason.chars().count() > REASON_CHARS_MAX || reason.contains(char::is_control) {
@@ -180,14 +189,25 @@ async fn suspend<O: Operations>(State(node): Node<O>, name: Name, body: Result<B
         return Err(Refusal::new(ErrorCode::BadMessage, message).into());
     }
     let ((modder, only), reason, store) = (named(&*node, name).await?, suspended.then_some(reason), node.store()?);
-    let changed = match only {
-        Some(name) => store.change_mod(&name, &ModChange::Suspend(reason)).await.map(drop),
+    let changed = match &only {
+        Some(name) => store.change_mod(name, &ModChange::Suspend(reason)).await.map(drop),
         None => store
             .change_modder(modder.name(), &ModderChange::Suspend(reason))
             .await
             .map(drop),
     };
-    done(&*node, changed).await
+    changed.map_err(|error| unavailable(&error))?;
+    caught_up(&*node).await?;
+    if !suspended {
+        return Ok(Json(Suspended::default()));
+    }
+    let names = only.map_or_else(
+        || modder.mods().into_iter().map(|row| row.name).collect(),
+        |name| vec![name],
+    );
+    let left = node.backend()?.matches().await_ends_of(&names, ENDED_WITHIN).await?;
+    let left = left.iter().map(|row| row.id).collect();
+    Ok(Json(Suspended { left }))
 }
 
 async fn approve<O: Operations>(State(node): Node<O>, name: Name, body: Result<Bytes, BytesRejection>) -> Answer<Done> {
@@ -243,8 +263,7 @@ async fn erase<O: Operations>(State(node): Node<O>, name: Name) -> Answer<Remova
         rows.map(|row| row.name)
             .filter(|name| only.as_ref().is_none_or(|only| only == name)),
     );
-    let is_done = node.backend()?.matches().remove_mods(&names, true).await?;
-    Ok(Json(Removal { more: !is_done }))
+    Ok(Json(view::remove(node.backend()?, &names, true).await?))
 }
 
 /// Answers a change once it holds on this node.

@@ -133,7 +133,10 @@ async fn show<O: Operations>(State(node): Node<O>, id: Id) -> Answer<PlayerView>
     let (credentials, _) = data::page::<CredentialRow>(store, (&CREDENTIALS, player), None, PAGE_LEN_MAX).await?;
     let (sign_ins, _) = data::page(store, (&SIGN_INS, player), None, PAGE_LEN).await?;
     let (password_events, _) = data::page(store, (&PASSWORD_EVENTS, player), None, PAGE_LEN).await?;
-    let sessions = players.sessions(player).await;
+    let crate::players::Sessions {
+        all: sessions,
+        unanswered,
+    } = players.sessions(player).await;
     let mut matches = stored(store.live_matches_with(player).await)?;
     // A seat reaches the store within seconds.
     let mut seated: Vec<_> = sessions.iter().flat_map(|(_, open)| open.matches.clone()).collect();
@@ -173,6 +176,7 @@ async fn show<O: Operations>(State(node): Node<O>, id: Id) -> Answer<PlayerView>
         sessions: sessions.collect(),
         matches: matches.collect(),
         places,
+        unanswered,
     }))
 }
 
@@ -197,11 +201,12 @@ async fn export<O: Operations>(State(node): Node<O>, id: Id) -> Result<Response,
 
 async fn erase<O: Operations>(State(node): Node<O>, id: Id) -> Answer<Erased> {
     let (players, player) = named(&*node, id)?;
-    let progress = players.erase(player, ErasureCause::Operator, ERASE_FOR).await?;
+    let (progress, unanswered) = players.erase(player, ErasureCause::Operator, ERASE_FOR).await?;
     Ok(Json(Erased {
         player,
         done: progress.is_done,
         removed: progress.removed,
+        unanswered,
     }))
 }
 

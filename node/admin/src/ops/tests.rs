@@ -39,6 +39,7 @@ impl Node {
 
 fn known_match() -> MatchView {
     MatchView {
+        unresumed: None,
         awake: None,
         sleep: None,
         id: MatchId::from_parts(1, 1),
@@ -130,6 +131,10 @@ impl Operations for Node {
         };
         Ok(ClusterView {
             resting: Default::default(),
+            unresumed: Vec::new(),
+            not_upgraded: Vec::new(),
+            offline_worlds: Vec::new(),
+            unanswered: Vec::new(),
             silent: Vec::new(),
             certificates: Vec::new(),
             release: None,
@@ -151,6 +156,7 @@ impl Operations for Node {
         Ok(MatchPage {
             matches: vec![known_match()],
             cursor: Some("next".into()),
+            ..MatchPage::default()
         })
     }
 

@@ -29,6 +29,18 @@ pub struct ClusterView {
     /// Absent if no match sleeps or is parked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resting: Option<RestingView>,
+    /// The parked matches that the answering node could not resume, by module and cause.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unresumed: Vec<AffectedMatches>,
+    /// The matches that an upgrade to their module's current version has missed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_upgraded: Vec<AffectedMatches>,
+    /// The worlds that are not online, without their zones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub offline_worlds: Vec<WorldView>,
+    /// The nodes that did not answer. `sessions` and `players` lack theirs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unanswered: Vec<String>,
     /// The state of the answering node, which shows how far its view can be trusted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub local: Option<LocalView>,
@@ -304,6 +316,9 @@ pub struct MatchView {
     /// `backup` while that is replaced, `owner` if its nodes are silent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits: Option<String>,
+    /// Why the answering node could not resume a parked match, and the way out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unresumed: Option<String>,
     /// What keeps a running match awake, if its module sleeps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub awake: Option<String>,
@@ -373,10 +388,28 @@ pub struct UpgradeSleepingRequest {
 }
 
 /// The response to an [`UpgradeSleepingRequest`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UpgradingSleeping {
-    /// How many of them have another version.
+    /// How many of them have another version, and get this one when they wake.
     pub matches: u64,
+    /// How many other live matches of the module have another version, by the database's rows. An upgrade is done when this is 0.
+    #[serde(default)]
+    pub behind: u64,
+    /// The first 1,000 of those.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left: Vec<LeftMatch>,
+}
+
+/// A match on which a command has not had its effect.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct LeftMatch {
+    #[serde(rename = "match")]
+    pub id: MatchId,
+    /// Why it cannot be asked now, with the way out. None if it can.
+    pub why: Option<String>,
+    /// Whether waiting will not help: the match could not be woken or resumed at the last try.
+    #[serde(default)]
+    pub stuck: bool,
 }
 
 /// The recording of a match from its start.
@@ -484,6 +517,12 @@ pub struct MatchPage {
     /// The cursor of the next page. None on the last one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cursor: Option<String>,
+    /// The nodes that did not answer. Their matches are listed from the database, without players and labels.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unanswered: Vec<String>,
+    /// The database did not answer, so matches that are parked, sleep or are on those nodes may be missing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub without_store: bool,
 }
 
 /// Which part of a list to return.
@@ -511,6 +550,9 @@ pub enum Sleeping {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ModulesView {
     pub modules: Vec<ModuleView>,
+    /// The nodes that did not say which modules they have compiled.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unanswered: Vec<String>,
 }
 
 /// One version of a module.

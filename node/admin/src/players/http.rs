@@ -51,7 +51,7 @@ async fn erase(
         Err(error) => return Err(error),
     };
     let progress = players.erase(player, ErasureCause::Player, ERASE_FOR).await;
-    Ok(Json(json!({"player": player, "done": progress.map_err(for_player)?.is_done})).into_response())
+    Ok(Json(json!({"player": player, "done": progress.map_err(for_player)?.0.is_done})).into_response())
 }
 
 async fn wrong_method() -> Response {

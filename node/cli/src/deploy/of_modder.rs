@@ -52,7 +52,7 @@ impl Deploy {
                 "{name} {version} is live; `rookery mod logs --follow` shows what it logs"
             )]);
             match before.matches.iter().filter(|it| it.module == *name).count() {
-                0 => {}
+                0 if published.upgraded == 0 => {}
                 _ if self.upgrade => self.tell([format!("running matches that were upgraded: {}", published.upgraded)]),
                 _ => self.tell([
                     "running matches keep their version; `rookery deploy --upgrade` gives them this one".into(),

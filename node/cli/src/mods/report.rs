@@ -117,7 +117,7 @@ pub(super) fn detail(detail: &ModderDetail) -> String {
     ));
     parts.extend(detail.trouble.iter().map(|it| {
         indented(&format!(
-            "{}: {} × {} in all versions, last: {}",
+            "{}: {} × {} since its last change, last: {}",
             it.module, it.count, it.kind, it.example
         ))
     }));

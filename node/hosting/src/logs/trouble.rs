@@ -11,7 +11,32 @@ use rookery_protocol::{MatchId, PlayerId};
 use super::ledger::example_of;
 use super::{LOOK_EVERY, Logs, Waiting};
 
+/// The kind of the entry that marks a successful upgrade among a match's trouble. Its count is 0, and it is never shown.
+const UPGRADED: &str = "upgraded";
+
+/// Adds up the entries of a match's trouble, without the failed upgrades that a successful one has followed.
+pub fn current_trouble(entries: impl IntoIterator<Item = Trouble>) -> Vec<Trouble> {
+    let (upgrades, mut entries): (Vec<_>, Vec<_>) = entries.into_iter().partition(|entry| entry.kind == UPGRADED);
+    let upgraded_us = upgrades.iter().map(|entry| entry.first_us).max();
+    entries.retain(|entry| entry.kind != TroubleKind::UpgradeFailed.as_str() || Some(entry.first_us) > upgraded_us);
+    super::merged(entries)
+}
+
 impl Logs {
+    /// Notes that a match has got another version, which settles its failed upgrades.
+    pub(crate) fn note_upgrade(&self, match_id: MatchId) {
+        let entry = Trouble {
+            kind: UPGRADED.into(),
+            count: 0,
+            example: String::new(),
+            place: None,
+            first_us: self.context.unix_ms() * 1_000,
+        };
+        if !rookery_protocol::mods::is_marked(match_id) {
+            self.log_count(&mut self.waiting.lock(), match_id, entry, None);
+        }
+    }
+
     pub(crate) fn trouble(&self, match_id: MatchId, module: &str, occurrence: &Occurrence) {
         let Occurrence { kind, example, .. } = occurrence;
         self.context.metrics().match_troubled(module, *kind, occurrence.count);

@@ -1,5 +1,6 @@
 //! Publishes, upgrades and removes a modder's mods.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -8,11 +9,11 @@ use rookery_cluster::channels::MODULES_GROUP;
 use rookery_config::Quota;
 use rookery_mods::Modder;
 use rookery_mods::reach::Grant;
-use rookery_protocol::Digest;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::mods::OWN_NAME_LEN_MAX;
+use rookery_protocol::{Digest, MatchId};
 use rookery_runtime::wasm::{Durability, Manifest, Module, envelope};
-use rookery_store::{MOD_BOARDS_MAX, ModChange, ModRefusal, ModTexts, NewMod, NewModule};
+use rookery_store::{MOD_BOARDS_MAX, MatchRow, ModChange, ModRefusal, ModTexts, NewMod, NewModule};
 
 use crate::declared::Declared;
 use crate::matches::Matches;
@@ -29,6 +30,13 @@ const TEXTS: [(&str, usize); 3] = [("title", 64), ("author", 64), ("description"
 
 /// For so long a request upgrades matches, waits for them to end, or deletes data. Proxies often give up after a minute.
 const WORK_FOR: Duration = Duration::from_secs(15);
+
+/// The pause between two looks at the rows of a mod's matches.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+
+/// The rows that one look of an upgrade reads, and the matches that are named when they do not end.
+const ROWS_MAX: u32 = 256;
+const NAMED_MAX: u32 = 20;
 
 /// A version that has just been stored.
 #[derive(Debug, Clone)]
@@ -148,47 +156,71 @@ impl Matches {
         Ok(misfit.map(|misfit| format!("it does not fit {name}: {misfit}")))
     }
 
-    /// Moves the running matches of a mod to this version, one after the other. Returns how many it has moved, and why others stay.
-    pub async fn upgrade_mod(&self, modder: &Modder, published: &PublishedMod) -> (u64, Vec<String>) {
-        let reports = self.modder_reports(modder.name(), None).await;
-        let running = reports
-            .iter()
-            .flat_map(|report| &report.matches)
-            .filter(|it| it.module == published.name);
-        let (began, mut upgraded, mut left) = (Instant::now(), 0, Vec::new());
-        for id in running.map(|it| it.id) {
-            let upgrading = async {
-                let row = self
-                    .context
-                    .store()
-                    .read_match(id)
-                    .await
-                    .map_err(|error| unavailable(&error))?;
-                let Some(row) = row.filter(|row| row.status.is_live() && row.digest != published.digest) else {
-                    return Ok(0);
-                };
-                if began.elapsed() > WORK_FOR {
-                    return Err(Refusal::new(
-                        ErrorCode::Unavailable,
-                        "there was no time left for it: deploy again",
-                    ));
+    /// Moves the live matches of a mod to this version, one after the other, until the rows have no other. Returns how many it has
+    /// moved, and why others stay.
+    pub async fn upgrade_mod(&self, published: &PublishedMod) -> (u64, Vec<String>) {
+        let (began, mut upgraded, mut refusals) =
+            (Instant::now(), BTreeSet::new(), BTreeMap::<MatchId, Refusal>::new());
+        let (store, to) = (self.context.store(), published.digest);
+        loop {
+            let mut rows = match store.live_matches_of_module(&published.name, Some(to), ROWS_MAX).await {
+                Ok(rows) => rows,
+                Err(error) => {
+                    let why = format!(
+                        "it is not known which matches are left: {}",
+                        unavailable(&error).message
+                    );
+                    return (upgraded.len() as u64, vec![why]);
                 }
-                self.upgrade_match_with(&row, published.digest, Care::of(false))
-                    .await
-                    .map(|()| 1)
             };
-            match upgrading.await {
-                Ok(count) => upgraded += count,
-                Err(refusal) => {
-                    let reason = refusal.details.get("reason").and_then(|reason| reason.as_str());
-                    left.push(format!(
-                        "the match {id} keeps its version: {}",
-                        reason.unwrap_or(&refusal.message)
-                    ));
+            let is_due = |row: &MatchRow, refusals: &BTreeMap<MatchId, Refusal>| {
+                let may_pass = |refusal: &Refusal| refusal.code == ErrorCode::Unavailable;
+                began.elapsed() < WORK_FOR && refusals.get(&row.id).is_none_or(may_pass)
+            };
+            if !rows.iter().any(|row| is_due(row, &refusals)) {
+                let left = rows.iter().map(|row| why_left(row, refusals.get(&row.id)));
+                return (upgraded.len() as u64, left.collect());
+            }
+            // A match that cannot be reached must not use up the time of those that were not asked yet.
+            rows.sort_by_key(|row| refusals.contains_key(&row.id));
+            for row in &rows {
+                if !is_due(row, &refusals) {
+                    continue;
                 }
+                if row.is_parked() {
+                    self.hurry_parked(row);
+                    continue;
+                }
+                let done = self.upgrade_match_with(row, to, Care::Tried).await;
+                upgraded.extend(done.is_ok().then_some(row.id));
+                // An upgraded match is among the next rows only if it has returned.
+                let returned = Refusal::new(ErrorCode::MatchRefused, "it kept failing under the new one");
+                refusals.insert(row.id, done.err().unwrap_or(returned));
+            }
+            if rows.iter().any(|row| !upgraded.contains(&row.id)) {
+                tokio::time::sleep(LOOK_EVERY).await;
             }
         }
-        (upgraded, left)
+    }
+
+    /// Waits for so long that the matches of these mods end. Returns some of those whose rows are still live.
+    ///
+    /// # Errors
+    /// `unavailable`.
+    pub async fn await_ends_of(&self, names: &[String], within: Duration) -> Result<Vec<MatchRow>, Refusal> {
+        let began = Instant::now();
+        loop {
+            let mut left = Vec::new();
+            for name in names {
+                let rows = self.context.store().live_matches_of_module(name, None, NAMED_MAX).await;
+                left.extend(rows.map_err(|error| unavailable(&error))?);
+            }
+            if left.is_empty() || began.elapsed() >= within {
+                left.truncate(NAMED_MAX as usize);
+                return Ok(left);
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
     }
 
     /// Removes mods: their matches end, and their jobs and versions are deleted. With `erases` their data goes too. Returns whether it is
@@ -232,6 +264,16 @@ impl Matches {
         };
         removing.await.map_err(|error| unavailable(&error))
     }
+}
+
+fn why_left(row: &MatchRow, refusal: Option<&Refusal>) -> String {
+    let reason = refusal.and_then(|refusal| refusal.details.get("reason")?.as_str());
+    let why = match reason.or(refusal.map(|refusal| &*refusal.message)) {
+        _ if row.is_parked() => "it is parked: deploy again when a node has resumed it",
+        Some(why) => why,
+        None => "there was no time left for it: deploy again",
+    };
+    format!("the match {} keeps its version: {why}", row.id)
 }
 
 fn check_not_suspended(name: &str, suspension: Option<String>) -> Result<(), Refusal> {

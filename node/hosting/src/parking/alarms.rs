@@ -104,7 +104,7 @@ async fn wake(matches: &Arc<Matches>, due: &[DueSleeper]) -> usize {
     outcomes.iter().flatten().count()
 }
 
-/// Keeps the gauges of sleepers, until the node stops.
+/// Keeps the gauges of sleepers, and sees to the upgrades that they are owed, until the node stops.
 #[boxed]
 pub async fn count_sleepers(matches: Arc<Matches>) {
     loop {
@@ -112,6 +112,10 @@ pub async fn count_sleepers(matches: Arc<Matches>) {
             let metrics = matches.context.metrics();
             metrics.matches_sleeping.set(count.all as i64);
             metrics.matches_unwakeable.set(count.troubled as i64);
+            if count.owed_upgrades > 0 {
+                super::owed::make_up_for_upgrades(&matches).await;
+                matches.waking.note_change();
+            }
         }
         let counted = u32::try_from(matches.context.metrics().matches_sleeping.get()).unwrap_or(u32::MAX);
         let pause = (PAUSE_FOR_EACH * counted).clamp(COUNT_AFTER_CHANGE, COUNT_EVERY);

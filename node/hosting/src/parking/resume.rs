@@ -74,6 +74,7 @@ pub async fn resume_parked(matches: Arc<Matches>) {
             .unwrap_or_default();
         let (current, void): (Vec<_>, Vec<_>) = entries.into_iter().partition(|entry| entry.is_current);
         matches.context.metrics().matches_parked.set(current.len() as i64);
+        matches.unresumed.keep(current.iter().map(|entry| entry.id));
         if last_change.0 != current.len() {
             last_change = (current.len(), Instant::now());
             (try_again, next_try) = (TRY_AGAIN, Instant::now());
@@ -132,7 +133,9 @@ impl Matches {
             outcome: None,
             reason,
         };
-        Ok(self.context.store().finish_match(finish).await? == Cas::Done)
+        let is_ended = self.context.store().finish_match(finish).await? == Cas::Done;
+        self.unresumed.forget(row.id);
+        Ok(is_ended)
     }
 }
 
@@ -354,6 +357,7 @@ async fn prepare(
         // Another node may load it, or this one once an operator has signed it or corrected a setting.
         Err(refusal) => refusal,
     };
+    matches.unresumed.note(row, &refusal);
     if is_stalled
         && is_expired(matches, &parked)
         && let Ok(true) = matches
@@ -424,6 +428,7 @@ async fn release(matches: &Arc<Matches>, row: &MatchRow, mut claim: Claim) {
     let is_expired = is_expired(matches, &claim.parked);
     let metrics = matches.context.metrics();
     metrics.matches_parked.dec();
+    matches.unresumed.forget(row.id);
     match claim.rebuilt {
         Ok(inputs) => {
             if is_expired {

@@ -25,6 +25,7 @@ use rookery_runtime::wasm::{Image, Manifest};
 use rookery_store::{MatchKind, MatchRow, Save, SleeperRow, StoreError};
 use tokio::sync::watch;
 
+use super::owed::{owe_upgrade, settle_upgrade};
 use super::packed::{unpack, unpacked_bytes};
 use super::queue::{Taker, taker_of};
 use super::resume::{claim, may_resume, takeover_of, takers_among};
@@ -286,7 +287,13 @@ async fn wake_batch(matches: Arc<Matches>, turns: Vec<Turn>, cause: Cause) {
             continue;
         };
         let (swap, ours) = takeover_of(&matches, &sleeper.row);
-        match load(&matches, &ours, sleeper.is_in_doubt, cause).await {
+        let loading = async {
+            if sleeper.upgrade.is_some() {
+                owe_upgrade(&matches, &ours).await?;
+            }
+            load(&matches, &ours, sleeper.is_in_doubt, cause).await
+        };
+        match loading.await {
             Ok(Some(players)) => loaded.push((turn, sleeper, swap, players)),
             Ok(None) => turn.tell(Ok(())),
             Err(refusal) => turn.tell(Err(note_failure(&matches, &sleeper, cause, refusal).await)),
@@ -463,6 +470,7 @@ async fn note_failure(matches: &Matches, sleeper: &SleeperRow, cause: Cause, ref
 async fn catch_up(turn: Turn, upgrade: Option<(Digest, bool)>, players: Vec<PlayerId>) {
     let (matches, id) = (&turn.matches, turn.id);
     if let Some((digest, is_forced)) = upgrade {
+        let mut has_outcome = true;
         for tries in 1..=UPGRADE_TRIES {
             match upgrade_with(Arc::clone(matches), id, digest, Care::of(is_forced)).await {
                 PeerAnswer::Refused(refusal) if refusal.code == ErrorCode::Unavailable && tries < UPGRADE_TRIES => {
@@ -470,9 +478,11 @@ async fn catch_up(turn: Turn, upgrade: Option<(Digest, bool)>, players: Vec<Play
                     continue;
                 }
                 PeerAnswer::Refused(refusal) => {
+                    has_outcome = refusal.code != ErrorCode::Unavailable;
                     tracing::warn!(target = %id, %refusal, "a match that has woken keeps its version")
                 }
                 PeerAnswer::NotHere => {
+                    has_outcome = false;
                     tracing::warn!(target = %id, "a match that has woken has left before its upgrade")
                 }
                 _ => {}
@@ -480,6 +490,9 @@ async fn catch_up(turn: Turn, upgrade: Option<(Digest, bool)>, players: Vec<Play
             break;
         }
         matches.executor.proceed(id);
+        if has_outcome {
+            settle_upgrade(matches, id).await;
+        }
     }
     if !players.is_empty() {
         let barred =

@@ -23,7 +23,7 @@ impl Waking {
     }
 
     /// The number of sleepers has changed.
-    pub(super) fn note_change(&self) {
+    pub(crate) fn note_change(&self) {
         self.changed.notify_one();
     }
 

@@ -75,6 +75,8 @@ pub struct ZoneOverview {
     pub players: u32,
     /// The neighbouring zones, from the configuration.
     pub neighbours: Vec<String>,
+    /// Whether its owner did not answer, so that its players are not known.
+    pub is_unanswered: bool,
     /// Why it does not run.
     pub why: Option<String>,
 }
@@ -157,6 +159,7 @@ pub fn assemble(worlds: &BTreeMap<String, World>, facts: &Facts) -> Vec<WorldOve
                         state,
                         players: here.map_or(0, |here| here.players),
                         neighbours: rules.neighbours_of(zone),
+                        is_unanswered: matches!(owner, Some(OwnerReport::NoAnswer)),
                         why: why.filter(|_| state == ZoneStatus::Missing),
                     }
                 })
@@ -185,6 +188,7 @@ fn why_missing(
     };
     let node = &row.owner.name;
     match (row.status, owner) {
+        (_, Some(OwnerReport::Gone)) if row.is_parked() => Some("it is parked, and no node has resumed it".into()),
         (_, Some(OwnerReport::Gone)) => Some(format!("its node {node} is gone, and it waits for another one")),
         (MatchStatus::Running, Some(OwnerReport::Answered(_))) if !is_here && !facts.drowsy.contains(name) => {
             Some(format!("it is about to run on {node}"))

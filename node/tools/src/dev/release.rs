@@ -20,11 +20,13 @@ pub(super) fn release(
         name, version, digest, ..
     } = client.publish(component, None)?;
     let (module, to, force) = (name.clone(), digest, false);
-    let sleeping =
-        match client.upgrade_sleeping("/v1/sleeping/upgrade", &UpgradeSleepingRequest { module, to, force })? {
-            0 => String::new(),
-            count => format!("; {count} sleep, and are upgraded when they wake"),
-        };
+    let sleeping = match client
+        .upgrade_sleeping("/v1/sleeping/upgrade", &UpgradeSleepingRequest { module, to, force })?
+        .matches
+    {
+        0 => String::new(),
+        count => format!("; {count} sleep, and are upgraded when they wake"),
+    };
     let mut upgraded = 0;
     for game_match in matches_of(client, &name)?
         .iter()

@@ -383,3 +383,37 @@ async fn a_version_that_a_failover_loses_is_written_again_only_if_its_mod_is_sti
     eventually("the match has its version", async || count(&whole).await == 1).await;
     assert_eq!(count("select count(*) from modules").await, 2);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_read_agrees_with_an_upgrade_a_fix_clears_trouble_and_a_suspension_returns_when_its_matches_are_over() {
+    let cluster = builder(2).set("mods.quotas.publishes", 1_000).start().await;
+    let versions = [
+        puppet(&cluster, "first", "").await,
+        puppet(&cluster, "fixed", r#"title: "Fixed""#).await,
+    ];
+    let ana = Modder::add(&cluster, "ana").await;
+    let publish = async |no: usize| {
+        let (status, published) = ana
+            .ops
+            .put("/v1/mod/modules?upgrade=true", versions[no % 2].clone())
+            .await;
+        assert_eq!((status, &published["not_upgraded"]), (200, &json!([])), "{published}");
+        (published, ana.ops.get("/v1/mod").await.1)
+    };
+    publish(0).await;
+    let seated = Seated::in_new(&cluster, 0, json!({"module": "ana.game"})).await;
+    move_to(&cluster, &seated.id, 0).await;
+    seated.tell(json!("throw")).await;
+    eventually("it has trouble", async || {
+        ana.ops.get("/v1/mod").await.1["trouble"] != json!([])
+    })
+    .await;
+    for no in 1..rookery_features::scaled(3, 40) {
+        let (published, read) = publish(no).await;
+        assert_eq!(read["matches"][0]["digest"], published["digest"]);
+        assert_eq!(read["trouble"], json!([]));
+    }
+    move_to(&cluster, &seated.id, 1).await;
+    said(&cluster, &["mod", "suspend", "ana"]).await;
+    assert_eq!(cluster.ops(0).match_view(&seated.id).await["status"], "ended");
+}

@@ -131,7 +131,7 @@ async fn publish<O: Operations>(
     let published = matches.publish_mod(&modder, &component).await?;
     tracing::info!(module = published.name, digest = %published.digest, "mod published");
     let (upgraded, not_upgraded) = match upgrades {
-        true => matches.upgrade_mod(&modder, &published).await,
+        true => matches.upgrade_mod(&published).await,
         false => Default::default(),
     };
     Ok(Json(ModPublished {
@@ -179,8 +179,7 @@ async fn remove<O: Operations>(
             .into());
     }
     let _turn = modder.publishing.try_lock().map_err(|_| busy())?;
-    let is_done = node.backend()?.matches().remove_mods(&[name], erases).await?;
-    Ok(Json(Removal { more: !is_done }))
+    Ok(Json(view::remove(node.backend()?, &[name], erases).await?))
 }
 
 async fn recording<O: Operations>(

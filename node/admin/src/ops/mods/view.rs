@@ -1,14 +1,15 @@
 //! The requests and answers of the routes of mods. Times are Unix milliseconds.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use rookery_backend::Backend;
 use rookery_config::Quota;
 use rookery_hosting::modules::unavailable;
 use rookery_mods::Modder;
-use rookery_protocol::Digest;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::mods::{ModLine, ModMatch, ModTrouble, NOTES_KEY};
+use rookery_protocol::{Digest, MatchId};
 use rookery_rules::jobs::modder_lane;
 use rookery_state::{inputs, schema, steps};
 use schemars::JsonSchema;
@@ -76,8 +77,11 @@ pub struct ModderDetail {
     pub base: Option<BaseView>,
     pub quotas: Vec<QuotaView>,
     pub matches: Vec<ModMatch>,
-    /// Since the nodes started, or the mod's version changed.
+    /// Since the nodes started, or other code was published for the mod.
     pub trouble: Vec<ModTrouble>,
+    /// The nodes that did not answer. What only they know is missing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unanswered: Vec<String>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
@@ -108,6 +112,9 @@ pub struct LogRequest {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ModLog {
     pub lines: Vec<ModLine>,
+    /// The nodes that did not answer. What only they know is missing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unanswered: Vec<String>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
@@ -116,6 +123,14 @@ pub struct SuspensionRequest {
     pub suspended: bool,
     /// One line of up to 200 characters, which the modder sees.
     pub reason: Option<String>,
+}
+
+/// The answer to a [`SuspensionRequest`], which is in force in any case.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+pub struct Suspended {
+    /// Up to 20 matches that have not ended within 10 s.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left: Vec<MatchId>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
@@ -164,6 +179,9 @@ pub struct RemovalRequest {
 pub struct Removal {
     /// It is not done: repeat the request.
     pub more: bool,
+    /// Up to 20 of its matches that have not ended.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left: Vec<MatchId>,
 }
 
 pub(super) fn modder(modder: &Modder) -> ModderView {
@@ -190,7 +208,7 @@ pub(super) fn modder(modder: &Modder) -> ModderView {
 }
 
 pub(super) async fn detail(backend: &Backend, of: &Modder) -> Result<ModderDetail, Refusal> {
-    let (context, reports) = (
+    let (context, (reports, unanswered)) = (
         backend.context(),
         backend.matches().modder_reports(of.name(), None).await,
     );
@@ -239,15 +257,27 @@ pub(super) async fn detail(backend: &Backend, of: &Modder) -> Result<ModderDetai
         quotas: quotas.collect(),
         matches,
         trouble: trouble.into_values().collect(),
+        unanswered,
     })
 }
 
 pub(super) async fn log(backend: &Backend, of: &Modder, request: LogRequest) -> ModLog {
-    let reports = backend
+    let (reports, unanswered) = backend
         .matches()
         .modder_reports(of.name(), Some(request.after_us.unwrap_or(0)))
         .await;
     let mut lines = Vec::from_iter(reports.into_iter().flat_map(|report| report.lines));
     lines.sort_by_key(|line| line.at_us);
-    ModLog { lines }
+    ModLog { lines, unanswered }
+}
+
+/// Removes mods, and names the matches for which that still waits.
+pub(super) async fn remove(backend: &Backend, names: &[String], erases: bool) -> Result<Removal, Refusal> {
+    let more = !backend.matches().remove_mods(names, erases).await?;
+    let left = match more {
+        true => backend.matches().await_ends_of(names, Duration::ZERO).await?,
+        false => Vec::new(),
+    };
+    let left = left.iter().map(|row| row.id).collect();
+    Ok(Removal { more, left })
 }

@@ -77,9 +77,13 @@ async fn impose<O: Operations>(
         author: author.0.to_string(),
         until_ms: until.map(|until| end_of(until, now_ms)).transpose()?,
     };
-    let at = players.impose(player, kind, &imposed).await?;
+    let (at, unanswered) = players.impose(player, kind, &imposed).await?;
     let sanction = sanction((imposed, at));
-    Ok(Json(Imposed { player, sanction }))
+    Ok(Json(Imposed {
+        player,
+        sanction,
+        unanswered,
+    }))
 }
 
 async fn lift<O: Operations>(kind: SanctionKind, State(node): Node<O>, id: Id) -> Answer<Done> {
@@ -92,11 +96,12 @@ async fn disconnect<O: Operations>(State(node): Node<O>, id: Id, body: Body) -> 
     let (players, player) = named(&*node, id)?;
     let DisconnectRequest { reason } = read(body)?;
     let reason = checked_reason(reason.as_deref().unwrap_or("operator"))?;
-    let sessions = players.disconnect(player, reason).await as u64;
+    let ended = players.disconnect(player, reason).await;
+    let (sessions, unanswered) = (ended.all.len() as u64, ended.unanswered);
     if sessions == 0 {
         players.find(player).await?;
     }
-    Ok(Json(Disconnected { sessions }))
+    Ok(Json(Disconnected { sessions, unanswered }))
 }
 
 fn checked_reason(reason: &str) -> Result<String, Refusal> {

@@ -58,6 +58,9 @@ pub struct PlayerView {
     /// Where they are, for each world that they are in.
     #[serde(default)]
     pub places: Vec<PlaceView>,
+    /// The nodes that did not answer. Sessions on them are missing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unanswered: Vec<String>,
 }
 
 /// The zone that holds a player: they have a seat in it, or are still leaving it.
@@ -165,6 +168,9 @@ pub struct Imposed {
     pub player: PlayerId,
     #[serde(flatten)]
     pub sanction: SanctionView,
+    /// The nodes that have not confirmed it. Sessions there go on until those nodes read it in the database.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unanswered: Vec<String>,
 }
 
 /// An order to end a player's sessions.
@@ -181,6 +187,9 @@ pub struct DisconnectRequest {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct Disconnected {
     pub sessions: u64,
+    /// The nodes that did not answer. Sessions on them may go on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unanswered: Vec<String>,
 }
 
 /// The progress of an erasure.
@@ -191,6 +200,9 @@ pub struct Erased {
     pub done: bool,
     /// The rows that this request has deleted or emptied, besides those of the account.
     pub removed: u64,
+    /// The nodes that have not confirmed it. Sessions there go on until those nodes read it in the database.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unanswered: Vec<String>,
 }
 
 /// A page of a player's values.

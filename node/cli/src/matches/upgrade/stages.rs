@@ -1,5 +1,7 @@
 //! `rookery match upgrade --all` and `rookery deploy --upgrade`: upgrades one match, then ten times as many in each stage, and looks
 //! at all of them after each. A module has stages of its own. The command keeps no state, so it can be run again for the rest.
+//!
+//! Invariant: it succeeds only if the database has no live match of another version, except sleepers that get this one when they wake.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -7,19 +9,20 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::bail;
-use rookery_admin::ops::view::UpgradeSleepingRequest;
+use rookery_admin::ops::view::{LeftMatch, UpgradeSleepingRequest, UpgradingSleeping};
 use rookery_admin::ops::view::{MatchView, ModuleView, ModulesView, UpgradeRequest, Upgraded};
 use rookery_protocol::peer::UpgradeState;
 use rookery_protocol::{Digest, ErrorCode, MatchId};
 use rookery_releases::wire::ModuleChange;
 use rookery_tools::console::say;
-use rookery_tools::deploy::retried;
+use rookery_tools::deploy::{printable, retried};
 use rookery_tools::operator::{OpsClient, OpsError, pretty};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{Upgrade, describe, short, warn};
 use crate::matches::{MATCHES, fetch};
+use crate::partial::NAMED_MAX;
 
 /// Matches that are upgraded at the same time. So many may fail before the first failure is known.
 const AT_ONCE: usize = 8;
@@ -30,6 +33,12 @@ const AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 /// The pause between two lines of progress within a stage.
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
+
+/// How long matches are waited for that cannot be asked. A node that stands still counts as dead before, and its matches move on.
+const REACHED_WITHIN: Duration = Duration::from_secs(15);
+
+/// How often further matches are upgraded that have appeared meanwhile. Some setting may go on starting them under another version.
+const ROUNDS_MAX: u32 = 5;
 
 /// The different warnings that are printed. The answer of `--json` has all.
 const WARNINGS_PRINTED_MAX: usize = 20;
@@ -65,6 +74,9 @@ pub(crate) struct Outcome {
     failed: Vec<Value>,
     ended: usize,
     left: usize,
+    /// Those of the matches that are left which could not be asked, up to 1,000 of each module.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unreached: Vec<LeftMatch>,
     /// How many are upgraded when they wake.
     sleeping: u64,
     /// The matches that logged warnings during their upgrade.
@@ -74,7 +86,11 @@ pub(crate) struct Outcome {
 
 impl Outcome {
     pub(crate) fn is_ok(&self) -> bool {
-        self.failed.is_empty()
+        self.failed.is_empty() && self.left == 0
+    }
+
+    pub(crate) fn has_failures(&self) -> bool {
+        !self.failed.is_empty()
     }
 }
 
@@ -102,7 +118,10 @@ struct Rollout<'a> {
     /// Matches that got their new version, and have not failed since.
     upgraded: Vec<MatchId>,
     /// Matches that were over before their turn.
-    ended: usize,
+    ended: BTreeSet<MatchId>,
+    left: usize,
+    unreached: Vec<LeftMatch>,
+    sleeping: u64,
     failed: BTreeMap<MatchId, String>,
     warned: Vec<Value>,
     /// The warnings that were printed. Most matches of a module have the same ones.
@@ -111,7 +130,7 @@ struct Rollout<'a> {
 
 pub(super) fn run(command: &Upgrade) -> anyhow::Result<ExitCode> {
     let client = command.ops.client()?;
-    let ModulesView { modules } = client.get("/v1/modules")?;
+    let ModulesView { modules, .. } = client.get("/v1/modules")?;
     let targets = targets(&modules, command.module.as_deref(), command.to.as_deref())?;
     let targets = targets.into_iter().map(|module| Target {
         name: module.name.clone(),
@@ -136,6 +155,8 @@ pub(super) fn run(command: &Upgrade) -> anyhow::Result<ExitCode> {
             "rookery: stopped at a failure. Publish a mended version, or go back with `rookery module rollback NAME`, and run this \
              again; --max-failures passes over some"
         );
+    } else if outcome.left > 0 {
+        eprintln!("rookery: not all matches are upgraded; run this again for the rest");
     }
     Ok(if outcome.is_ok() {
         ExitCode::SUCCESS
@@ -159,38 +180,31 @@ fn roll_out(client: &OpsClient, options: Options, targets: impl Iterator<Item = 
         options,
         client,
         upgraded: Vec::new(),
-        ended: 0,
+        ended: BTreeSet::new(),
+        left: 0,
+        unreached: Vec::new(),
+        sleeping: 0,
         failed: BTreeMap::new(),
         warned: Vec::new(),
         printed: BTreeSet::new(),
     };
-    let (mut left, mut sleeping) = (0, 0);
     for target in targets {
-        let (mut asked, mut ordered) = (BTreeSet::new(), 0);
-        // Sleepers get the order once the others have shown the version to work. The second round is for those that woke before it.
-        for _ in 0..2 {
-            let live = rollout.live(&target)?;
-            let mut behind = Vec::from_iter(
-                live.iter()
-                    .filter(|view| view.digest != target.digest && asked.insert(view.id)),
-            );
-            // The first stages risk the fewest players, but need some: a match without any shows little.
-            behind.sort_by_key(|view| (view.players == 0, view.players));
-            left += rollout.upgrade_module(&target, &behind)?;
-            if rollout.has_stopped() {
-                break;
-            }
-            ordered = rollout.order_sleeping(&target)?;
-        }
-        sleeping += ordered;
+        rollout.finish_module(&target)?;
+    }
+    for LeftMatch { id, why, .. } in rollout.unreached.iter().take(NAMED_MAX) {
+        eprintln!(
+            "match {id} keeps its version: {}",
+            printable(why.as_deref().unwrap_or_default())
+        );
     }
     let failed = rollout.failed.iter().map(|(id, why)| json!({"match": id, "why": why}));
     Ok(Outcome {
         upgraded: rollout.upgraded,
         failed: failed.collect(),
-        ended: rollout.ended,
-        left,
-        sleeping,
+        ended: rollout.ended.len(),
+        left: rollout.left,
+        unreached: rollout.unreached,
+        sleeping: rollout.sleeping,
         warned: rollout.warned,
     })
 }
@@ -215,6 +229,84 @@ fn targets<'a>(modules: &'a [ModuleView], name: Option<&str>, to: Option<&str>) 
 impl Rollout<'_> {
     fn has_stopped(&self) -> bool {
         self.failed.len() > self.options.max_failures
+    }
+
+    /// Upgrades a module's matches in rounds, until the rows have none that can be asked. Sleepers get the order once the others have
+    /// shown the version to work.
+    fn finish_module(&mut self, target: &Target) -> anyhow::Result<()> {
+        let (mut asked, mut rounds, mut since) = (BTreeSet::new(), 0, Instant::now());
+        let mut rows: Option<UpgradingSleeping> = None;
+        loop {
+            let mut live = self.live(target)?;
+            live.retain(|view| view.digest != target.digest && !asked.contains(&view.id));
+            // No node lists a match that is starting or moving, or has fallen asleep since.
+            let listed = BTreeSet::from_iter(live.iter().map(|view| view.id));
+            for left in rows.iter().flat_map(|rows| &rows.left) {
+                if left.why.is_none() && !listed.contains(&left.id) && !asked.contains(&left.id) {
+                    live.push(self.view(left.id)?);
+                }
+            }
+            let is_due = |view: &&MatchView| view.status != "parked" && view.waits.as_deref() != Some("owner");
+            let (mut behind, unreached): (Vec<&MatchView>, Vec<&MatchView>) = live.iter().partition(is_due);
+            // The first stages risk the fewest players, but need some: a match without any shows little.
+            behind.sort_by_key(|view| (view.players == 0, view.players));
+            asked.extend(behind.iter().map(|view| view.id));
+            let unasked = self.upgrade_module(target, &behind)?;
+            if self.has_stopped() {
+                self.left += unasked + unreached.len();
+                return Ok(());
+            }
+            if !behind.is_empty() {
+                (rounds, since) = (rounds + 1, Instant::now());
+            }
+            let is_first = rows.is_none();
+            let now = rows.insert(self.order_sleeping(target)?);
+            let mut left = now.left.clone();
+            // An older node tells nothing of the rows. Its list stands in for them, and is read at least twice.
+            left.extend(unreached.iter().filter(|_| now.behind == 0).map(|view| LeftMatch {
+                id: view.id,
+                why: (view.status == "parked").then(|| "it is parked".into()),
+                stuck: false,
+            }));
+            left.retain(|left| !self.failed.contains_key(&left.id) && !self.ended.contains(&left.id));
+            let unlisted = (now.behind as usize).saturating_sub(now.left.len());
+            let is_done = left.iter().all(|left| left.stuck)
+                && (unlisted == 0 || behind.is_empty())
+                && (behind.is_empty() || !is_first);
+            if is_done || rounds >= ROUNDS_MAX || since.elapsed() >= REACHED_WITHIN {
+                self.sleeping += now.matches;
+                self.left += left.len() + unlisted;
+                self.note_left(left, &asked, &unreached);
+                return Ok(());
+            }
+            if behind.is_empty() {
+                if is_first {
+                    eprintln!(
+                        "{}: waiting for {} matches that cannot be asked now",
+                        target.title,
+                        left.len() + unlisted
+                    );
+                }
+                std::thread::sleep(AGAIN_AFTER);
+            }
+        }
+    }
+
+    /// Notes why each of these matches still has another version.
+    fn note_left(&mut self, left: Vec<LeftMatch>, asked: &BTreeSet<MatchId>, unreached: &[&MatchView]) {
+        for LeftMatch { id, why, stuck } in left {
+            self.upgraded.retain(|upgraded| *upgraded != id);
+            let why = why.unwrap_or_else(|| match unreached.iter().find(|view| view.id == id) {
+                Some(view) => format!("its node {} does not answer; see `rookery status`", view.owner),
+                None if asked.contains(&id) => "it was upgraded, and has returned; see `rookery match show`".into(),
+                None => "it has started meanwhile; a queue, a zone or a client may name its version".into(),
+            });
+            self.unreached.push(LeftMatch {
+                id,
+                why: Some(why),
+                stuck,
+            });
+        }
     }
 
     /// Returns how many matches were not asked.
@@ -269,8 +361,10 @@ impl Rollout<'_> {
                     self.note_warnings(view, &answer.warnings);
                     upgraded.push((view.id, Some(view.usage.as_ref().map_or(0, |usage| usage.events))));
                 }
-                Err(OpsError::Refused(refusal)) if refusal.code == ErrorCode::MatchClosed => self.ended += 1,
-                Err(OpsError::Refused(_)) if self.view(view.id)?.status == "ended" => self.ended += 1,
+                Err(OpsError::Refused(refusal)) if refusal.code == ErrorCode::MatchClosed => {
+                    _ = self.ended.insert(view.id)
+                }
+                Err(OpsError::Refused(_)) if self.view(view.id)?.status == "ended" => _ = self.ended.insert(view.id),
                 Err(error @ OpsError::Refused(_)) => self.fail(view.id, error.to_string()),
                 Err(error) => return Err(error.into()),
             }
@@ -298,8 +392,8 @@ impl Rollout<'_> {
         ask()
     }
 
-    /// Returns how many matches are upgraded when they wake.
-    fn order_sleeping(&self, target: &Target) -> Result<u64, OpsError> {
+    /// Has the sleepers upgraded when they wake. The answer has what the rows say of the other matches.
+    fn order_sleeping(&self, target: &Target) -> Result<UpgradingSleeping, OpsError> {
         let request = UpgradeSleepingRequest {
             module: target.name.clone(),
             to: target.digest,

@@ -1,0 +1,95 @@
+//! What upgrades of many matches have left, by the database's rows. The nodes' own lists lack matches that move, and those of a node that
+//! stands still.
+
+use std::time::Instant;
+
+use rookery_hosting::modules::unavailable;
+use rookery_protocol::Digest;
+use rookery_protocol::error::Refusal;
+use rookery_protocol::peer::AffectedMatches;
+use rookery_store::{MatchRow, MissedUpgrade};
+
+use super::{Operator, VIEW_TIMEOUT};
+use crate::ops::view::{LeftMatch, UpgradingSleeping};
+
+const LEFT_MAX: u32 = 1_000;
+
+/// While so many matches sleep, a count of missed upgrades is kept for so many times as long as it took.
+const KEPT_FROM_SLEEPERS: i64 = 1_000;
+const KEPT_FOR_TIMES: u32 = 50;
+
+/// The last count of missed upgrades, and until when it is used.
+#[derive(Default)]
+pub(super) struct MissedCount(parking_lot::Mutex<(Vec<MissedUpgrade>, Option<Instant>)>);
+
+impl Operator {
+    /// The answer to an order that has found so many sleepers of another version.
+    pub(super) async fn left_by_order(
+        &self,
+        module: &str,
+        to: Digest,
+        asleep: u64,
+    ) -> Result<UpgradingSleeping, Refusal> {
+        let left = self.parts.context.store().left_behind(module, to, LEFT_MAX).await;
+        let left = left.map_err(|error| unavailable(&error))?;
+        let named = left.rows.iter().map(|(row, is_unwakeable)| LeftMatch {
+            id: row.id,
+            why: self.why_out_of_reach(row, *is_unwakeable),
+            stuck: *is_unwakeable || row.is_parked() && self.parts.matches.why_unresumed(row.id).is_some(),
+        });
+        Ok(UpgradingSleeping {
+            matches: asleep.saturating_sub(left.sleeping),
+            behind: left.count,
+            left: named.collect(),
+        })
+    }
+
+    fn why_out_of_reach(&self, row: &MatchRow, is_unwakeable: bool) -> Option<String> {
+        let owner = &row.configuration.owner;
+        if is_unwakeable {
+            Some(
+                "it sleeps and cannot be woken; `rookery match wake` says why, and `rookery match end` gives it up"
+                    .into(),
+            )
+        } else if row.is_parked() {
+            self.parts.matches.hurry_parked(row);
+            let why = self.parts.matches.why_unresumed(row.id);
+            Some(format!(
+                "it is parked: {}",
+                why.as_deref().unwrap_or("no node has resumed it yet")
+            ))
+        } else if row.is_sleeping() || self.parts.member.is_member(owner) {
+            None
+        } else {
+            let node = &owner.name;
+            Some(format!(
+                "its node {node} is gone; `rookery node forget {node}` if it will not return"
+            ))
+        }
+    }
+
+    /// The matches that have missed an upgrade. The last count stands in while the store does not answer.
+    pub(super) async fn not_upgraded(&self) -> Vec<AffectedMatches> {
+        let (began, kept_until) = (Instant::now(), self.missed.0.lock().1);
+        if kept_until.is_none_or(|until| until <= began) && self.parts.member.impairment().is_none() {
+            // Consoles ask every two seconds, and the count reads every sleeper of an older version.
+            let counted = tokio::time::timeout(2 * VIEW_TIMEOUT, self.parts.context.store().missed_upgrades()).await;
+            let (mut kept, took) = (self.missed.0.lock(), began.elapsed());
+            let is_costly = self.parts.context.metrics().matches_sleeping.get() >= KEPT_FROM_SLEEPERS;
+            kept.1 = is_costly.then(|| began + took * KEPT_FOR_TIMES);
+            if let Ok(Ok(missed)) = counted {
+                kept.0 = missed;
+            }
+        }
+        let missed = self.missed.0.lock().0.clone();
+        let affected = |MissedUpgrade { module, count, example }| AffectedMatches {
+            why: format!(
+                "the upgrade has failed or has not come yet; `rookery match show` says why, and `rookery match upgrade --all --module {module}` tries again"
+            ),
+            module,
+            count,
+            example,
+        };
+        missed.into_iter().map(affected).collect()
+    }
+}

@@ -1,0 +1,62 @@
+//! Makes up for the upgrade of a sleeper whose node failed between waking and upgrading it.
+//!
+//! Invariant: the store notes the upgrade as owed before the match is claimed, and until the upgrade has an outcome.
+
+use std::sync::Arc;
+
+use futures_util::StreamExt;
+use rookery_protocol::MatchId;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_store::{MatchRow, OwedUpgrade};
+
+use crate::matches::Matches;
+use crate::modules::unavailable;
+use crate::upgrading::Care;
+
+/// For so long an upgrade is left to the node that wakes its match.
+const OVERDUE_MS: u64 = 2_000;
+
+const AT_ONCE: usize = 8;
+
+pub(super) async fn owe_upgrade(matches: &Matches, row: &MatchRow) -> Result<(), Refusal> {
+    let noted = matches.context.store().owe_upgrade(row.id, row.module.clone()).await;
+    noted.map_err(|error| unavailable(&error))
+}
+
+/// If this fails, the upgrade is tried once more.
+pub(super) async fn settle_upgrade(matches: &Matches, id: MatchId) {
+    if let Err(error) = matches.context.store().settle_upgrade(id).await {
+        tracing::debug!(target = %id, %error, "the outcome of an upgrade is not noted");
+    }
+}
+
+/// Tries the overdue upgrades of this node's matches, and of those that sleep.
+pub(super) async fn make_up_for_upgrades(matches: &Arc<Matches>) {
+    let owed = matches.context.store().owed_upgrades(OVERDUE_MS).await;
+    let making_up = |owed: OwedUpgrade| async move {
+        match make_up_for(matches, owed).await {
+            Ok(false) => {}
+            Err(refusal) if refusal.code == ErrorCode::Unavailable => {}
+            Ok(true) | Err(_) => settle_upgrade(matches, owed.id).await,
+        }
+    };
+    futures_util::stream::iter(owed.unwrap_or_default())
+        .for_each_concurrent(AT_ONCE, making_up)
+        .await;
+}
+
+/// Returns false if it is not this node's turn.
+async fn make_up_for(matches: &Arc<Matches>, owed: OwedUpgrade) -> Result<bool, Refusal> {
+    let row = matches.context.store().read_match(owed.id).await;
+    let row = row.map_err(|error| unavailable(&error))?;
+    let Some(row) = row.filter(|row| owed.is_ordered && row.status.is_live() && row.digest != owed.to) else {
+        return Ok(true);
+    };
+    let is_ours = row.is_sleeping() || row.configuration.owner == *matches.context.local();
+    if !is_ours || matches.waking.contains(row.id) {
+        return Ok(false);
+    }
+    let row = matches.wake(row).await?;
+    let care = Care::of(owed.is_forced);
+    matches.upgrade_match_with(&row, owed.to, care).await.map(|()| true)
+}

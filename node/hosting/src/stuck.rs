@@ -1,0 +1,96 @@
+//! The matches that this node has tried to run and could not, each with the cause, for operators. Retrying is not done here.
+//!
+//! Invariant: whoever notes a match also keeps the list to those that still wait, so it is no longer than the rows that it is about.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+use rookery_protocol::MatchId;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::AffectedMatches;
+use rookery_store::MatchRow;
+
+use crate::matches::Matches;
+
+/// The different causes that are reported.
+const CAUSES_MAX: usize = 16;
+
+/// Matches that cannot run, each with its module and the cause.
+#[derive(Default)]
+pub(crate) struct Stuck(Mutex<BTreeMap<MatchId, (String, String)>>);
+
+impl Stuck {
+    pub(crate) fn note(&self, row: &MatchRow, refusal: &Refusal) {
+        self.0.lock().insert(row.id, (row.module.clone(), explained(refusal)));
+    }
+
+    pub(crate) fn forget(&self, id: MatchId) {
+        self.0.lock().remove(&id);
+    }
+
+    /// Forgets all but these matches, and returns how many are left.
+    pub(crate) fn keep(&self, waiting: impl IntoIterator<Item = MatchId>) -> usize {
+        let mut stuck = self.0.lock();
+        let mut before = std::mem::take(&mut *stuck);
+        stuck.extend(waiting.into_iter().filter_map(|id| before.remove_entry(&id)));
+        stuck.len()
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.0.lock().len()
+    }
+
+    fn by_cause(&self) -> Vec<AffectedMatches> {
+        let mut all: Vec<AffectedMatches> = Vec::new();
+        for (id, (module, why)) in &*self.0.lock() {
+            match all.iter().position(|like| like.module == *module && like.why == *why) {
+                Some(like) => all[like].count += 1,
+                None if all.len() < CAUSES_MAX => all.push(AffectedMatches {
+                    module: module.clone(),
+                    count: 1,
+                    example: *id,
+                    why: why.clone(),
+                }),
+                None => {}
+            }
+        }
+        all
+    }
+}
+
+impl Matches {
+    /// The parked matches that this node could not resume. Every node tries all that stay parked for some seconds.
+    pub fn unresumed(&self) -> Vec<AffectedMatches> {
+        self.unresumed.by_cause()
+    }
+
+    /// Why this node could not resume a parked match, if it has tried.
+    pub fn why_unresumed(&self, id: MatchId) -> Option<String> {
+        self.unresumed.0.lock().get(&id).map(|(_, why)| why.clone())
+    }
+
+    /// The matches that this node has taken over, and could not restore at the last try.
+    pub fn unrestored(&self) -> Vec<AffectedMatches> {
+        let mut all = self.unrestored.by_cause();
+        for matches in &mut all {
+            matches.why.insert_str(0, "not restored after a take-over: ");
+        }
+        all
+    }
+}
+
+/// The cause, and the way out.
+fn explained(refusal: &Refusal) -> String {
+    let reason = refusal.details.get("reason").and_then(|reason| reason.as_str());
+    let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
+    let cure = match refusal.code {
+        ErrorCode::ModuleUnsigned => "publish that version again with a signature",
+        ErrorCode::ModuleNotFound => "publish that version again",
+        ErrorCode::ModuleInvalid => "start a node with the settings and the release under which it ran",
+        _ => "wait until the cause is gone",
+    };
+    format!(
+        "{}{reason}; {cure}, or give it up with `rookery match end`",
+        refusal.message
+    )
+}

@@ -1,0 +1,173 @@
+//! What the rows say of an upgrade of many matches: which are left, which have missed it, and which are owed it since they woke.
+//!
+//! `sleeper_upgrades` has a module's last order under its name. Waking deletes the row by which a match is subject to that order, so
+//! the order is first copied under `@` and the match's id. That copy stays until the upgrade has an outcome.
+
+use rookery_boxed::boxed;
+use rookery_protocol::{Digest, MatchId};
+
+use super::matches::{MatchRow, columns, match_row};
+use super::sql::{Row, Sql, Transaction, args};
+use super::{Store, StoreError};
+
+/// The live matches of a module that have another version, and will not get the ordered one by waking.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct LeftBehind {
+    pub count: u64,
+    /// How many of them sleep.
+    pub sleeping: u64,
+    /// The first ones, each with whether it could not be woken at the last try.
+    pub rows: Vec<(MatchRow, bool)>,
+}
+
+/// The matches of a module that were live when its current version was ordered, and have neither got it nor wait for it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MissedUpgrade {
+    pub module: String,
+    pub count: u64,
+    pub example: MatchId,
+}
+
+/// An upgrade that a match was to get when it woke, and that has no outcome yet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OwedUpgrade {
+    pub id: MatchId,
+    pub to: Digest,
+    pub is_forced: bool,
+    /// False if the order was replaced or rolled back since.
+    pub is_ordered: bool,
+}
+
+const LEFT: Sql = Sql::both(concat!(
+    "select ",
+    columns!(),
+    ", s.trouble, count(*) over () as behind, count(s.match_id) over () as sleeping
+     from matches m left join sleepers s on s.match_id = m.id
+     where m.ended_at is null and m.module || '' = $1 and m.digest <> $2 and (s.match_id is null or s.trouble is not null
+         or s.slept_at > (select ordered_at from sleeper_upgrades where module = $1))
+     order by m.owner_generation desc, m.id limit $3"
+));
+
+const OF_VERSIONS: Sql = Sql {
+    sqlite: concat!(
+        "select ",
+        columns!(),
+        " from modules v cross join matches m on m.digest = v.digest and m.ended_at is null where v.name = $1 and v.digest <> $2 limit $3"
+    ),
+    postgres: concat!(
+        "select ",
+        columns!(),
+        " from modules v, lateral (select * from matches where digest = v.digest and ended_at is null limit $3) as m
+         where v.name = $1 and v.digest <> $2 limit $3"
+    ),
+};
+
+macro_rules! missed {
+    ($matches:literal) => {
+        concat!(
+            "select u.module, count(*) as matches, min(m.id) as example
+             from sleeper_upgrades u join modules v on v.name = u.module and v.digest <> u.digest cross join ",
+            $matches,
+            " where u.digest = (select digest from module_heads where name = u.module) and m.created_at <= u.ordered_at
+                 and coalesce((select slept_at from sleepers s where s.match_id = m.id), u.ordered_at + 1) > u.ordered_at
+                 and '@' || m.id not in (select module from sleeper_upgrades)
+             group by u.module order by u.module"
+        )
+    };
+}
+
+const MISSED: Sql = Sql {
+    sqlite: missed!("matches m on m.digest = v.digest and m.ended_at is null"),
+    postgres: missed!(
+        "lateral (select id, created_at from matches where digest = v.digest and ended_at is null offset 0) as m"
+    ),
+};
+
+const OWE: Sql = Sql::both(
+    "insert into sleeper_upgrades (module, digest, is_forced, ordered_at)
+     select '@' || $1, digest, is_forced, (select now_ms from clock) from sleeper_upgrades where module = $2
+     on conflict (module) do update set digest = excluded.digest, is_forced = excluded.is_forced, ordered_at = excluded.ordered_at",
+);
+
+const SETTLE: Sql = Sql::both("delete from sleeper_upgrades where module = '@' || $1");
+
+const OWED: Sql = Sql::both(
+    "select substr(o.module, 2) as id, o.digest, o.is_forced,
+         (select count(*) from sleeper_upgrades u where u.digest = o.digest and u.module not like '@%') as orders
+     from sleeper_upgrades o where o.module like '@%' and o.ordered_at <= (select now_ms from clock) - $1",
+);
+
+#[boxed]
+impl Store {
+    /// Reads what an order of this version has left, with up to `limit` rows. Those that have an owner come first.
+    pub async fn left_behind(&self, module: &str, to: Digest, limit: u32) -> Result<LeftBehind, StoreError> {
+        let reading = (self.inner.database).large_rows(&LEFT, args![module, to.to_string(), limit]);
+        let rows = self.large("count_matches", Box::pin(reading)).await?;
+        let Some(first) = rows.first() else {
+            return Ok(LeftBehind::default());
+        };
+        let left = |row: &Row| Ok((match_row(row)?, row.get::<Option<String>>("trouble")?.is_some()));
+        Ok(LeftBehind {
+            count: first.unsigned("behind")?,
+            sleeping: first.unsigned("sleeping")?,
+            rows: rows.iter().map(left).collect::<Result<_, StoreError>>()?,
+        })
+    }
+
+    /// Up to `limit` live matches of a module's stored versions, except those of one version.
+    pub async fn live_matches_of_module(
+        &self,
+        module: &str,
+        except: Option<Digest>,
+        limit: u32,
+    ) -> Result<Vec<MatchRow>, StoreError> {
+        let except = except.map(|digest| digest.to_string()).unwrap_or_default();
+        let rows = self
+            .read("list_matches", &OF_VERSIONS, args![module, except, limit])
+            .await?;
+        rows.iter().map(match_row).collect()
+    }
+
+    /// Counts the matches that have missed an upgrade, by module. It reads all that run an older version, also those that sleep.
+    pub async fn missed_upgrades(&self) -> Result<Vec<MissedUpgrade>, StoreError> {
+        let missed = |row: &Row| {
+            Ok(MissedUpgrade {
+                module: row.get("module")?,
+                count: row.unsigned("matches")?,
+                example: row.parse("example")?,
+            })
+        };
+        let rows = self.read("count_matches", &MISSED, args![]).await?;
+        rows.iter().map(missed).collect()
+    }
+
+    /// Notes that a match which is about to wake is owed the upgrade that its module's order names.
+    #[near]
+    pub async fn owe_upgrade(&self, id: MatchId, module: String) -> Result<(), StoreError> {
+        let args = args![id.to_string(), module];
+        let work = async |transaction: &mut Transaction| transaction.change(&OWE, args).await.map(drop);
+        self.write("sleep_matches", work).await
+    }
+
+    /// Notes that the upgrade which a match was owed has an outcome, good or bad.
+    #[near]
+    pub async fn settle_upgrade(&self, id: MatchId) -> Result<(), StoreError> {
+        let args = args![id.to_string()];
+        let work = async |transaction: &mut Transaction| transaction.change(&SETTLE, args).await.map(drop);
+        self.write("sleep_matches", work).await
+    }
+
+    /// The upgrades that have been owed for at least this long.
+    pub async fn owed_upgrades(&self, for_ms: u64) -> Result<Vec<OwedUpgrade>, StoreError> {
+        let owed = |row: &Row| {
+            Ok(OwedUpgrade {
+                id: row.parse("id")?,
+                to: row.parse("digest")?,
+                is_forced: row.unsigned("is_forced")? != 0,
+                is_ordered: row.unsigned("orders")? > 0,
+            })
+        };
+        let rows = self.read("read_sleepers", &OWED, args![for_ms]).await?;
+        rows.iter().map(owed).collect()
+    }
+}
