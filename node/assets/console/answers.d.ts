@@ -16,6 +16,9 @@ declare namespace Api {
     status: number | null;
   };
 
+  type Partial = { unanswered?: string[]; without_store?: boolean };
+  type Left = { match: string; why: string | null; stuck: boolean };
+  type Ordered = { matches: number; behind?: number; left?: Left[] };
   type Affected = { module: string; count: number; example: string; why: string };
   type ClusterNode = {
     name: string;
@@ -52,6 +55,9 @@ declare namespace Api {
     sources: { source: string; kind: string; last_error: string | null }[];
     refused?: { address: string; why: string; last_ms: number }[];
     resting?: { parked: number; sleeping: number; unwakeable: number };
+    unresumed?: Affected[];
+    not_upgraded?: Affected[];
+    offline_worlds?: { world: string; why: string }[];
     silent?: { name: string; silent_ms: number; stranded: number; left_ms: number }[];
     differing?: { key: string; nodes: string[][] }[];
   };
@@ -87,6 +93,7 @@ declare namespace Api {
     waits?: string;
     unsaved?: string;
     saved_as_images?: string;
+    unresumed?: string;
     awake?: string;
     sleep?: { since: number; wakes_at: number | null; upgrades_to: string | null; trouble: string | null };
     outcome?: unknown;
@@ -116,7 +123,7 @@ declare namespace Api {
     recorded?: Recorded;
   };
   type MatchState = { seats: number[]; state: unknown; tables: { name: string; rows: number; bytes: number; step_bytes: number }[] };
-  type Log = { cursor: string; lines: { at_us: number; level: string; text: string; failure?: Failure }[] };
+  type Log = Partial & { cursor: string; lines: { at_us: number; level: string; text: string; failure?: Failure }[] };
 
   type Seat = { seat: number; player: string; name: string };
   type EventSummary = { event: number; at_ms: number; kind: string; seat: number | null; preview: string; outcome: string };

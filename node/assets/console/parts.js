@@ -76,7 +76,17 @@ export function badge(state, text = state) {
 export function loaded({ value, error }, show) {
   const message = error && sentence(error.message.replace(/^the store/, "the database"));
   if (value === undefined) return message ? callout("warn", message) : h("p.empty.loading", {}, "Loading…");
-  return [message && error?.code !== "unreachable" && callout("warn", message, " This is its last answer."), show(value)];
+  return [message && error?.code !== "unreachable" && callout("warn", message, " This is its last answer."), gaps(value), show(value)];
+}
+
+/**
+ * Says whose part an answer lacks.
+ * @param {unknown} answer
+ */
+function gaps(answer) {
+  const { unanswered, without_store } = /** @type {Api.Partial} */ (answer ?? {});
+  const mute = [...(unanswered ?? []), ...(without_store ? ["the database"] : [])];
+  return mute.length > 0 && callout("warn", `No answer from ${mute.join(", ")}. This page may be incomplete.`);
 }
 
 /**

@@ -13,7 +13,7 @@ const CLOCKS_APART_MS = 2000;
  * @returns {Problem[]}
  */
 export function problemsOf(cluster) {
-  const found = cluster.nodes.flatMap(ofNode);
+  const found = cluster.nodes.flatMap((node) => ofNode(node, cluster.nodes.length === 1));
   /** @param {string} text */
   const warn = (text) => found.push({ tone: "warn", text });
   for (const { name, silent_ms, stranded, left_ms } of cluster.silent ?? []) {
@@ -30,6 +30,17 @@ export function problemsOf(cluster) {
       tone: "bad",
       text: `Asleep and cannot be woken: ${matches(unwakeable)}. They are marked in the list of sleeping matches.`,
     });
+  for (const { count, module, example, why } of cluster.unresumed ?? []) {
+    found.push({ tone: "bad", text: `Parked and cannot be resumed: ${matches(count)} of ${module}: ${why}.`, match: example });
+  }
+  for (const { count, module, example } of cluster.not_upgraded ?? []) {
+    found.push({
+      tone: "warn",
+      text: `The last upgrade of ${module} has not reached ${matches(count)}. Roll it out again.`,
+      match: example,
+    });
+  }
+  for (const { world, why } of cluster.offline_worlds ?? []) found.push({ tone: "bad", text: `The world ${world} is not online: ${why}.` });
   const { local } = cluster;
   if (local?.isolated) warn(`${local.name} does not trust its view of the others, and takes over no matches. Compare with another node.`);
   if (local?.health) warn(`${local.name} may be overloaded or cut off: its local health is ${local.health}, where 8 is the worst.`);
@@ -44,8 +55,11 @@ export function problemsOf(cluster) {
   return found.sort((one, other) => one.tone.localeCompare(other.tone));
 }
 
-/** @param {Api.ClusterNode} node */
-function ofNode(node) {
+/**
+ * @param {Api.ClusterNode} node
+ * @param {boolean} isAlone
+ */
+function ofNode(node, isAlone) {
   const { name, state, why, suspicion } = node;
   const heard = node.heard_ms === undefined ? "" : ` It was last heard ${duration(node.heard_ms)} ago.`;
   /** @type {Problem[]} */
@@ -61,7 +75,8 @@ function ofNode(node) {
   if (Math.abs(ahead) >= CLOCKS_APART_MS) {
     add("warn", `The clock of ${name} is ${duration(Math.abs(ahead))} ${ahead > 0 ? "ahead" : "behind"}. Have all nodes set by NTP.`);
   }
-  if (node.without_backup) add("warn", `${name} has ${matches(node.without_backup)} without a backup on another node.`);
+  const normal = isAlone ? " That is normal for the only node. After a crash, only zones and stored matches continue." : "";
+  if (node.without_backup) add("warn", `${name} has ${matches(node.without_backup)} without a backup on another node.${normal}`);
   for (const { count, module, example, why } of node.unsaved ?? []) {
     add("bad", `${name} does not save ${matches(count)} of ${module}: ${why}.`, { match: example });
   }

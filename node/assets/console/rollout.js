@@ -5,6 +5,8 @@ import { ApiError, call, path, sleep, withQuery } from "./api.js";
 
 /** The different warnings that are shown. */
 const WARNINGS_MAX = 20;
+/** The matches that are named of those which were not reached. */
+const NAMED_MAX = 20;
 /** Matches that are upgraded at the same time. So many may fail before the first failure is known. */
 const AT_ONCE = 8;
 /** A match that is starting or being moved is asked so often, with this pause. */
@@ -24,6 +26,14 @@ export class Rollout {
   warnings = new Map();
   /** @type {Set<string>} Matches that got the version, and have not failed since. */
   upgraded = new Set();
+  /** Matches that the database still has under another version at the end, and that have neither failed nor ended. */
+  behind = 0;
+  /** @type {Api.Left[]} The first of them. */
+  unreached = [];
+  /** Matches that are upgraded when they wake. */
+  sleeping = 0;
+  /** @type {Set<string>} */
+  #over = new Set();
   /** @type {unknown} The error that ended it. */
   error;
   /** @type {Map<string, number>} Upgraded matches that still run, each with an event from before its upgrade. */
@@ -55,7 +65,9 @@ export class Rollout {
     } catch (error) {
       this.error = error;
     }
-    this.#enter(this.error || this.asked < this.total || this.failed.size > this.#options.failuresMax ? "stopped" : "done");
+    this.#enter(
+      this.error || this.asked < this.total || this.behind > 0 || this.failed.size > this.#options.failuresMax ? "stopped" : "done",
+    );
   }
 
   get #mustStop() {
@@ -75,14 +87,23 @@ export class Rollout {
     for (let round = 0; round < 2 && !this.#mustStop; round++) {
       await this.#round(behind);
       const order = { module: this.target.name, to: this.target.digest };
-      if (!this.#mustStop) await call("POST", "sleeping/upgrade", { json: order });
+      if (!this.#mustStop) this.#note(await call("POST", "sleeping/upgrade", { json: order }));
     }
+  }
+
+  /** @param {Api.Ordered} ordered What the rows say. */
+  #note({ matches, behind = 0, left = [] }) {
+    const open = left.filter(({ match }) => !this.failed.has(match) && !this.#over.has(match));
+    this.sleeping = matches;
+    this.behind = behind - left.length + open.length;
+    this.unreached = open.slice(0, NAMED_MAX);
   }
 
   /** @param {Api.Match[]} behind The matches of earlier rounds, to which this one adds. */
   async #round(behind) {
     const known = new Set(behind.map((view) => view.match));
-    const found = (await this.#live()).filter(({ match, digest }) => digest !== this.target.digest && !known.has(match));
+    const reached = (await this.#live()).filter(({ status, waits }) => status !== "parked" && waits !== "owner");
+    const found = reached.filter(({ match, digest }) => digest !== this.target.digest && !known.has(match));
     // The first stages risk the fewest players, but need some: a match without any shows little.
     found.sort((one, other) => Number(one.players === 0) - Number(other.players === 0) || one.players - other.players);
     for (const view of found) behind.push(view);
@@ -128,7 +149,7 @@ export class Rollout {
     } catch (error) {
       if (!(error instanceof ApiError) || ["unreachable", "unauthenticated", "forbidden"].includes(error.code)) throw error;
       if (error.code === "unavailable" && tries > 1) return sleep(AGAIN_AFTER_MS).then(() => this.#upgrade(match, tries - 1));
-      if (error.code === "match.closed" || (await viewOf(id)).status === "ended") this.ended += 1;
+      if (error.code === "match.closed" || (await viewOf(id)).status === "ended") this.ended = this.#over.add(id).size;
       else this.failed.set(id, [error.message, error.details.reason].filter(Boolean).join(": "));
     }
   }

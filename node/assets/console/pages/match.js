@@ -116,6 +116,7 @@ function overview(match) {
     ["Id", code(match.match)],
     ["Module", [moduleLink(match.module), " ", version(match)]],
     ["Node", !match.sleep && match.owner],
+    ["Cannot be resumed", match.unresumed],
     ["Awake", match.awake],
     ["Asleep since", moment(match.sleep?.since)],
     ["Wakes", match.sleep && (match.sleep.wakes_at ? moment(match.sleep.wakes_at) : "when it is needed")],
@@ -234,8 +235,8 @@ function log({ match }) {
   /** @type {Source<Api.Log>} */
   const source = watch(route, async (known) => {
     /** @type {Api.Log} */
-    const { lines, cursor } = await call("GET", withQuery(route, { cursor: known?.cursor }));
-    return { cursor, lines: [...(known?.lines ?? []), ...lines].slice(-LOG_LINES_MAX) };
+    const { lines, cursor, unanswered } = await call("GET", withQuery(route, { cursor: known?.cursor }));
+    return { cursor, unanswered, lines: [...(known?.lines ?? []), ...lines].slice(-LOG_LINES_MAX) };
   });
   const shown = loaded(source, ({ lines }) =>
     table(

@@ -16,6 +16,9 @@ const LOG_LINES_MAX = 500;
 const SIZES = ["module_size", "match_memory", "traffic", "stored", "recordings"];
 const TIMES = ["compile_time", "call_cpu", "cpu"];
 
+/** An erasure fails after so many requests that have waited for matches to end. */
+const WAITS_MAX = 4;
+
 /** @param {string} [name] Of a modder, or of one of their mods. */
 export function modsPage(name) {
   if (name) return modderPage(name.split(".")[0]);
@@ -191,7 +194,11 @@ function suspending(name, now, suffix = "") {
       fields: [{ name: "reason", label: "Reason, which the modder sees (optional)" }],
       action: "Suspend",
       danger: true,
-      run: ({ reason }) => change({ suspended: true, reason: reason.trim() }).then(() => `${name} is suspended.`),
+      async run({ reason }) {
+        const { left } = /** @type {{ left?: string[] }} */ (await change({ suspended: true, reason: reason.trim() }));
+        if (left) throw notEnded(left);
+        return `${name} is suspended.`;
+      },
     });
   return now.suspended === null ? button("moderate", `Suspend${suffix}`, suspend) : button("moderate", `Resume${suffix}`, resume);
 }
@@ -215,11 +222,17 @@ function erase(name) {
     danger: true,
     async run({ word }) {
       if (word.trim().toLowerCase() !== "erase") throw new Error("type the word “erase”, or cancel");
-      /** @type {{ more: boolean }} */
-      let removal;
-      do removal = await call("DELETE", path`mods/${name}`);
-      while (removal.more);
-      return `Erased ${what}.`;
+      for (let waits = 0; ;) {
+        /** @type {{ more: boolean, left?: string[] }} */
+        const { more, left } = await call("DELETE", path`mods/${name}`);
+        if (!more) return `Erased ${what}.`;
+        if (left && ++waits === WAITS_MAX) throw notEnded(left);
+      }
     },
   });
+}
+
+/** @param {string[]} left */
+function notEnded(left) {
+  return new Error(`no new match starts, but these have not ended: ${left.join(", ")}. End them, or wait for their nodes, and try again`);
 }

@@ -146,10 +146,13 @@ function progress(current, others) {
       "p",
       { role: "status" },
       h("strong", {}, words[phase]),
-      ` ${upgraded.size} upgraded, ${failed.size} failed, ${ended} over before their turn, ${total - asked} left.`,
+      ` ${upgraded.size} upgraded, ${failed.size} failed, ${ended} over before their turn, ${Math.max(total - asked, rollout.behind)} left.`,
+      rollout.sleeping > 0 && ` ${rollout.sleeping} sleep, and are upgraded when they wake.`,
     ),
     error !== undefined && callout("bad", explain(error)),
     [...failed].map(([id, why]) => callout("bad", matchLink(id), `: ${why}`)),
+    phase === "stopped" &&
+      rollout.unreached.map(({ match, why }) => callout("bad", matchLink(match), `: ${why ?? "it was not reached; roll out again"}`)),
     [...rollout.warnings].map(([warning, id]) => callout("warn", matchLink(id), `: ${warning}`)),
     phase === "stopped" && failed.size > 0 && empty("Publish a mended version or roll back, and then roll out again."),
   );

@@ -189,8 +189,8 @@ function impose(route, name, action) {
     action,
     danger: true,
     async run({ reason, hours }) {
-      await call("PUT", `${route}/${action.toLowerCase()}`, { json: { reason, until: until(hours) } });
-      return `${name} is ${isBan ? "banned" : "muted"}.`;
+      const answer = await call("PUT", `${route}/${action.toLowerCase()}`, { json: { reason, until: until(hours) } });
+      return confirmed(answer, `${name} is ${isBan ? "banned" : "muted"}`);
     },
   });
 }
@@ -208,8 +208,8 @@ function disconnect(route, name) {
     danger: true,
     async run({ reason }) {
       /** @type {{ sessions: number }} */
-      const { sessions } = await call("POST", `${route}/disconnect`, { json: { reason: reason.trim() || undefined } });
-      return `Ended ${count(sessions, "session")}.`;
+      const answer = await call("POST", `${route}/disconnect`, { json: { reason: reason.trim() || undefined } });
+      return confirmed(answer, `Ended ${count(answer.sessions, "session")}`);
     },
   });
 }
@@ -254,8 +254,19 @@ function erase(route, name) {
       // The player's page would go on asking for somebody who is gone.
       go("#/players");
       /** @type {{ done: boolean }} */
-      const { done } = await call("DELETE", route);
-      return done ? "The player is erased." : "The account is gone. The nodes are still removing its data.";
+      const answer = await call("DELETE", route);
+      return confirmed(answer, answer.done ? "The player is erased" : "The account is gone. The nodes are still removing its data");
     },
   });
+}
+
+/**
+ * Returns the outcome of an order as a sentence, or throws if a node has not confirmed it.
+ * @param {unknown} answer
+ * @param {string} outcome
+ */
+function confirmed(answer, outcome) {
+  const { unanswered } = /** @type {Api.Partial} */ (answer);
+  if (unanswered) throw new Error(`${outcome}, but there is no answer from ${unanswered.join(", ")}: sessions there may go on`);
+  return `${outcome}.`;
 }
