@@ -44,7 +44,7 @@ const LEFT: Sql = Sql::both(concat!(
     ", s.trouble, count(*) over () as behind, count(s.match_id) over () as sleeping
      from matches m left join sleepers s on s.match_id = m.id
      where m.ended_at is null and m.module || '' = $1 and m.digest <> $2 and (s.match_id is null or s.trouble is not null
-         or s.slept_at > (select ordered_at from sleeper_upgrades where module = $1))
+         or m.digest not in (select digest from modules) or s.slept_at > (select ordered_at from sleeper_upgrades where module = $1))
      order by m.owner_generation desc, m.id limit $3"
 ));
 

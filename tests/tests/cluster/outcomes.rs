@@ -163,7 +163,7 @@ async fn matches_that_cannot_be_resumed_are_in_the_status_with_their_cause_and_f
         &cluster,
         "match upgrade --all --wait 0s",
         1,
-        &[&format!("match {id} keeps its version: it is parked")],
+        &[&format!("match {id} keeps its version")],
     )
     .await;
     assert_eq!(cluster.ops(0).match_view(&other).await["version"], "3.0.0");

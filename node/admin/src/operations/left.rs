@@ -1,6 +1,7 @@
 //! What upgrades of many matches have left, by the database's rows. The nodes' own lists lack matches that move, and those of a node that
 //! stands still.
 
+use std::collections::BTreeSet;
 use std::time::Instant;
 
 use rookery_hosting::modules::unavailable;
@@ -32,10 +33,18 @@ impl Operator {
     ) -> Result<UpgradingSleeping, Refusal> {
         let left = self.parts.context.store().left_behind(module, to, LEFT_MAX).await;
         let left = left.map_err(|error| unavailable(&error))?;
-        let named = left.rows.iter().map(|(row, is_unwakeable)| LeftMatch {
-            id: row.id,
-            why: self.why_out_of_reach(row, *is_unwakeable),
-            stuck: *is_unwakeable || row.is_parked() && self.parts.matches.why_unresumed(row.id).is_some(),
+        let versions = Vec::from_iter(BTreeSet::from_iter(left.rows.iter().map(|(row, _)| row.digest)));
+        let lost = self.parts.context.store().missing_modules(&versions).await;
+        let lost = lost.map_err(|error| unavailable(&error))?;
+        let named = left.rows.iter().map(|(row, is_unwakeable)| {
+            // A match at rest whose version is lost can be upgraded where it lies.
+            let is_stranded = (row.is_parked() || row.is_sleeping()) && lost.contains(&row.digest);
+            let is_unresumed = row.is_parked() && self.parts.matches.why_unresumed(row.id).is_some();
+            LeftMatch {
+                id: row.id,
+                why: self.why_out_of_reach(row, *is_unwakeable).filter(|_| !is_stranded),
+                stuck: !is_stranded && (*is_unwakeable || is_unresumed),
+            }
         });
         Ok(UpgradingSleeping {
             matches: asleep.saturating_sub(left.sleeping),

@@ -121,6 +121,8 @@ struct Rollout<'a> {
     ended: BTreeSet<MatchId>,
     left: usize,
     unreached: Vec<LeftMatch>,
+    /// Why matches that run nowhere were not upgraded. That says nothing about the version, so it stops no other match.
+    refused_at_rest: BTreeMap<MatchId, String>,
     sleeping: u64,
     failed: BTreeMap<MatchId, String>,
     warned: Vec<Value>,
@@ -183,6 +185,7 @@ fn roll_out(client: &OpsClient, options: Options, targets: impl Iterator<Item = 
         ended: BTreeSet::new(),
         left: 0,
         unreached: Vec::new(),
+        refused_at_rest: BTreeMap::new(),
         sleeping: 0,
         failed: BTreeMap::new(),
         warned: Vec::new(),
@@ -234,19 +237,28 @@ impl Rollout<'_> {
     /// Upgrades a module's matches in rounds, until the rows have none that can be asked. Sleepers get the order once the others have
     /// shown the version to work.
     fn finish_module(&mut self, target: &Target) -> anyhow::Result<()> {
-        let (mut asked, mut rounds, mut since) = (BTreeSet::new(), 0, Instant::now());
+        let (mut asked, mut rounds, mut since) = (BTreeSet::<MatchId>::new(), 0, Instant::now());
         let mut rows: Option<UpgradingSleeping> = None;
         loop {
             let mut live = self.live(target)?;
             live.retain(|view| view.digest != target.digest && !asked.contains(&view.id));
             // No node lists a match that is starting or moving, or has fallen asleep since.
             let listed = BTreeSet::from_iter(live.iter().map(|view| view.id));
-            for left in rows.iter().flat_map(|rows| &rows.left) {
-                if left.why.is_none() && !listed.contains(&left.id) && !asked.contains(&left.id) {
-                    live.push(self.view(left.id)?);
-                }
+            let askable = rows
+                .iter()
+                .flat_map(|rows| &rows.left)
+                .filter(|left| left.why.is_none());
+            let askable = BTreeSet::from_iter(askable.map(|left| left.id));
+            for id in askable
+                .iter()
+                .filter(|id| !listed.contains(*id) && !asked.contains(*id))
+            {
+                live.push(self.view(*id)?);
             }
-            let is_due = |view: &&MatchView| view.status != "parked" && view.waits.as_deref() != Some("owner");
+            let is_due = |view: &&MatchView| match &*view.status {
+                "parked" => askable.contains(&view.id),
+                _ => view.waits.as_deref() != Some("owner"),
+            };
             let (mut behind, unreached): (Vec<&MatchView>, Vec<&MatchView>) = live.iter().partition(is_due);
             // The first stages risk the fewest players, but need some: a match without any shows little.
             behind.sort_by_key(|view| (view.players == 0, view.players));
@@ -269,6 +281,11 @@ impl Rollout<'_> {
                 stuck: false,
             }));
             left.retain(|left| !self.failed.contains_key(&left.id) && !self.ended.contains(&left.id));
+            for left in &mut left {
+                if let Some(why) = self.refused_at_rest.get(&left.id) {
+                    (left.why, left.stuck) = (Some(why.clone()), true);
+                }
+            }
             let unlisted = (now.behind as usize).saturating_sub(now.left.len());
             let is_done = left.iter().all(|left| left.stuck)
                 && (unlisted == 0 || behind.is_empty())
@@ -365,6 +382,10 @@ impl Rollout<'_> {
                     _ = self.ended.insert(view.id)
                 }
                 Err(OpsError::Refused(_)) if self.view(view.id)?.status == "ended" => _ = self.ended.insert(view.id),
+                Err(error @ OpsError::Refused(_)) if ["parked", "sleeping"].contains(&&*view.status) => {
+                    self.refused_at_rest
+                        .insert(view.id, error.to_string().replace("\n ", ""));
+                }
                 Err(error @ OpsError::Refused(_)) => self.fail(view.id, error.to_string()),
                 Err(error) => return Err(error.into()),
             }
