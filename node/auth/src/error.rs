@@ -71,17 +71,9 @@ impl AuthError {
                 return Refusal::new(ErrorCode::RateLimited, self.to_string()).with("retry_ms", retry_ms);
             }
             Self::Store(error) => {
-                return match error {
-                    StoreError::Unavailable { .. }
-                    | StoreError::Unreachable { .. }
-                    | StoreError::Busy
-                    | StoreError::Collision { .. } => {
-                        Refusal::new(ErrorCode::Unavailable, "accounts are not available now, try again")
-                    }
-                    StoreError::Statement { .. }
-                    | StoreError::Damaged { .. }
-                    | StoreError::Url { .. }
-                    | StoreError::TooNew { .. } => Refusal::new(ErrorCode::Internal, "something went wrong here"),
+                return match error.is_lasting() {
+                    true => Refusal::new(ErrorCode::Internal, "something went wrong here"),
+                    false => Refusal::new(ErrorCode::Unavailable, "accounts are not available now, try again"),
                 };
             }
             Self::Hashing => return Refusal::new(ErrorCode::Internal, "something went wrong here"),

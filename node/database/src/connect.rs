@@ -19,6 +19,7 @@ use sqlx::{ConnectOptions, Connection};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+pub(crate) use self::advice::may_pass;
 pub(crate) use self::postgres::target::Target;
 pub use self::postgres::{TOO_FEW_CONNECTIONS, TOO_FEW_CONNECTIONS_REMEDY};
 pub use self::visit::{ServerFacts, Visit};

@@ -1,15 +1,26 @@
 //! The errors of the store, divided by what a caller would do about them.
 
+pub(crate) mod class;
 mod wire;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
+
+use sqlx::error::DatabaseError;
+
+use self::class::Class;
+
+/// Outages that this side finds, for [`StoreError::away`].
+pub(crate) const NO_COMMITS: &str = "confirms no commits";
+pub(crate) const NO_WRITABLE_HOST: &str = "has no host that takes writes";
 
 /// A refusal or failure of the store. Refusals of one particular operation (a name that is taken, a lost swap) are part
 /// of that operation's result type.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StoreError {
-    /// The database did not answer, or not in time. It is unknown whether a write happened; it may be repeated.
+    /// The database did not answer, not in time, or with an error that is no known refusal. It is unknown whether a write
+    /// happened; it may be repeated.
     #[error("the store is unavailable")]
     Unavailable {
         #[source]
@@ -100,33 +111,58 @@ impl StoreError {
 
     /// Whether a write failed for lack of space: PostgreSQL's `disk_full`, or SQLite's `FULL`.
     pub(crate) fn is_disk_full(&self) -> bool {
-        let Self::Unavailable {
-            cause: Outage::Database(cause),
-        } = self
-        else {
-            return false;
-        };
-        let code = cause.as_database_error().and_then(|error| error.code());
-        matches!(code.as_deref(), Some("53100" | "13"))
+        matches!(self.code().as_deref(), Some("53100" | "13"))
     }
 
-    /// Whether the database answers, but has refused this request or given up waiting for its locks. Other requests may
+    pub(crate) fn is_late(&self) -> bool {
+        matches!(
+            self,
+            Self::Unavailable {
+                cause: Outage::Late { .. }
+            } | Self::Busy
+        )
+    }
+
+    /// Whether the database answers, but has refused this request, failed in it or given up waiting for its locks. Other requests may
     /// succeed meanwhile.
     pub fn is_about_request(&self) -> bool {
+        matches!(self, Self::Damaged { .. } | Self::Statement { .. })
+            || self.class().is_some_and(|it| it != Class::Outage)
+    }
+
+    /// Whether the database has answered with an error that is neither a known outage nor a conflict. A server that lacks an optional
+    /// function may do so with any code. It does not say that nothing was written.
+    #[doc(hidden)]
+    pub fn is_objection(&self) -> bool {
+        matches!(self.class(), Some(Class::Refusal | Class::Unexplained))
+    }
+
+    pub(crate) fn class(&self) -> Option<Class> {
+        self.of_driver().map(class::of)
+    }
+
+    /// The error as the database or a pooler has reported it.
+    pub(crate) fn reported(&self) -> Option<&dyn DatabaseError> {
+        self.of_driver()?.as_database_error()
+    }
+
+    pub(crate) fn code(&self) -> Option<Cow<'_, str>> {
+        self.reported()?.code()
+    }
+
+    fn of_driver(&self) -> Option<&sqlx::Error> {
         match self {
-            Self::Collision { .. } | Self::Statement { .. } | Self::Damaged { .. } => true,
-            // PostgreSQL's lock timeout and statement timeout.
             Self::Unavailable {
                 cause: Outage::Database(cause),
-            } => {
-                let code = cause.as_database_error().and_then(|error| error.code());
-                matches!(code.as_deref(), Some("55P03" | "57014"))
             }
+            | Self::Collision { cause }
+            | Self::Statement { cause } => Some(cause),
             Self::Unavailable { .. }
             | Self::Busy
+            | Self::Damaged { .. }
             | Self::Url { .. }
             | Self::Unreachable { .. }
-            | Self::TooNew { .. } => false,
+            | Self::TooNew { .. } => None,
         }
     }
 
@@ -156,27 +192,13 @@ impl StoreError {
 
 impl From<sqlx::Error> for StoreError {
     fn from(error: sqlx::Error) -> Self {
-        let class = match &error {
-            sqlx::Error::Database(database) => {
-                classify(database.code().as_deref().unwrap_or_default(), database.as_ref())
-            }
-            sqlx::Error::Io(_)
-            | sqlx::Error::Tls(_)
-            | sqlx::Error::Protocol(_)
-            | sqlx::Error::PoolTimedOut
-            | sqlx::Error::PoolClosed
-            | sqlx::Error::WorkerCrashed
-            | sqlx::Error::BeginFailed => Class::Outage,
-            // The remaining errors mean that a statement or a row of ours is wrong. More variants may be added to sqlx's enum.
-            _ => Class::Fault,
-        };
-        let cause = Arc::new(error);
+        let (class, cause) = (class::of(&error), Arc::new(error));
         match class {
-            Class::Outage => Self::Unavailable {
+            Class::Outage | Class::Timeout | Class::Unexplained => Self::Unavailable {
                 cause: Outage::Database(cause),
             },
             Class::Collision => Self::Collision { cause },
-            Class::Fault => Self::Statement { cause },
+            Class::Refusal => Self::Statement { cause },
         }
     }
 }
@@ -189,31 +211,4 @@ fn is_about_data(error: &dyn sqlx::error::DatabaseError) -> bool {
         return ["22", "23", "54"].iter().any(|class| code.starts_with(class));
     }
     matches!(code.parse::<u32>().unwrap_or(0) & 0xff, 18..=20)
-}
-
-enum Class {
-    Outage,
-    Collision,
-    Fault,
-}
-
-fn classify(code: &str, error: &dyn sqlx::error::DatabaseError) -> Class {
-    if error.try_downcast_ref::<sqlx::sqlite::SqliteError>().is_none() {
-        return match code {
-            // Serialisation failure and deadlock.
-            "40001" | "40P01" => Class::Collision,
-            // Connection failure, lack of resources, cancelled or shut down by the operator (a statement timeout looks
-            // the same), lock timeout, idle transaction ended, server became a read-only replica.
-            "55P03" | "25P03" | "25006" => Class::Outage,
-            crate::gate::MARK_BEHIND => Class::Outage,
-            code if ["08", "53", "57"].iter().any(|class| code.starts_with(class)) => Class::Outage,
-            _ => Class::Fault,
-        };
-    }
-    // SQLite's primary result code is the low byte of the extended one.
-    match code.parse::<u32>().unwrap_or(0) & 0xff {
-        // BUSY, LOCKED, NOMEM, READONLY, IOERR, FULL, CANTOPEN, PROTOCOL: the file is at fault, not the statement.
-        5 | 6 | 7 | 8 | 10 | 13 | 14 | 15 => Class::Outage,
-        _ => Class::Fault,
-    }
 }

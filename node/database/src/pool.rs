@@ -82,6 +82,8 @@ struct Open {
     connection: PgConnection,
     /// See [`Gate::round`].
     round: u64,
+    /// The server process that has this connection, or behind a pooler its transaction.
+    process: i32,
     opened: Instant,
     used: Instant,
 }

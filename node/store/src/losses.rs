@@ -323,7 +323,7 @@ impl Store {
     async fn timeline(&self, instance: i64) -> Result<Option<(i64, u32)>, StoreError> {
         let row = match self.ask_server(&TIMELINE, args![]).await {
             Ok((answering, _)) if answering != instance => return Err(StoreError::away("has changed again")),
-            Err(StoreError::Statement { .. }) => return Ok(None),
+            Err(error) if error.is_objection() => return Ok(None),
             answer => answer?.1,
         };
         let timeline = u32::from_str_radix(&row.get::<String>("timeline")?, 16);

@@ -61,6 +61,8 @@ pub struct Proxy {
     trouble: watch::Sender<Option<Trouble>>,
     /// A text that marks the transaction whose commit is not answered.
     doomed: Arc<Mutex<Option<String>>>,
+    /// The message with which connections are closed.
+    farewell: Arc<Mutex<Vec<u8>>>,
     /// When each direction has transferred what it has taken so far: towards the server, and back.
     free_at: Arc<[Mutex<Instant>; 2]>,
     statements: Arc<AtomicU64>,
@@ -86,6 +88,7 @@ impl Proxy {
             speed,
             trouble: watch::Sender::new(None),
             doomed: Arc::default(),
+            farewell: Arc::default(),
             free_at: Arc::new([Instant::now(); 2].map(Mutex::new)),
             statements: Arc::default(),
         };
@@ -123,9 +126,27 @@ impl Proxy {
         self.doomed.lock().expect("nobody panics with it").is_none()
     }
 
+    /// Reports this error from now on before it closes a connection, as the proxies of hosted databases do.
+    pub fn close_with(&self, severity: &str, code: &str) {
+        let fields = format!("S{severity}\0V{severity}\0C{code}\0Mthe proxy has lost its server\0\0");
+        let len = (fields.len() as u32 + 4).to_be_bytes();
+        *self.farewell.lock().expect("nobody panics with it") = [b"E", &len[..], fields.as_bytes()].concat();
+    }
+
+    async fn say_farewell(&self, mut client: TcpStream) -> Option<()> {
+        let farewell = self.farewell.lock().expect("nobody panics with it").clone();
+        if !farewell.is_empty() {
+            client.write_all(&farewell).await.ok()?;
+            client.shutdown().await.ok()?;
+            // Bytes that are left unread would reset the connection before the client has read this.
+            tokio::io::copy(&mut client, &mut tokio::io::sink()).await.ok()?;
+        }
+        Some(())
+    }
+
     async fn carry(self, mut client: TcpStream, server: String) -> Option<()> {
         if self.until(|trouble| trouble != Some(Trouble::Silent)).await == Some(Trouble::Closed) {
-            return None;
+            return self.say_farewell(client).await;
         }
         let mut server = TcpStream::connect(server).await.ok()?;
         for socket in [&client, &server] {
@@ -165,7 +186,7 @@ impl Proxy {
         if matches!(end, Fate::Withheld) {
             tokio::io::copy(&mut client, &mut tokio::io::sink()).await.ok()?;
         }
-        Some(())
+        self.say_farewell(client).await
     }
 
     /// Forwards one direction until a side closes or `judge` stops a piece, and says how it ended.

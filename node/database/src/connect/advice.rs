@@ -1,6 +1,7 @@
 //! Advice for operators whose PostgreSQL cannot be opened, and whether a retry may help. Nothing is connected or tried here.
 
-use crate::error::Outage;
+use crate::error::class::{self, Class};
+use crate::error::{Outage, StoreError};
 
 /// The operation that times out if a pooler has too few sessions.
 pub(super) const SECOND_CONNECTION: &str = "a second connection";
@@ -28,6 +29,11 @@ const fn fix(remedy: &'static str) -> Advice {
 
 const GENERAL: &str =
     "check store.url, and that PostgreSQL runs, may be reached from here and knows this user and database";
+
+/// Whether a failed attempt to connect may succeed a moment later.
+pub(crate) fn may_pass(error: &StoreError) -> bool {
+    matches!(error, StoreError::Unavailable { cause } if advice(cause).retry_helps)
+}
 
 pub(super) fn advice(cause: &Outage) -> Advice {
     let error = match cause {
@@ -73,13 +79,15 @@ fn of_server(code: &str, message: &str) -> Advice {
         "53300" => retry(
             "the server has no connection left: lower store.connections, raise its max_connections, or put a pooler in between",
         ),
-        // As in `store/error.rs`: a server that is starting, full or temporarily a replica. Waiting does not fix a
-        // wrong password or database name.
+        "55000" if says("accepting connections") => {
+            retry("allow them: alter database NAME with allow_connections true")
+        }
+        // Waiting does not fix a wrong password or database name. Proxies may report a password with their code for everything.
+        "28000" | "28P01" | "3D000" => fix(GENERAL),
+        "XX000" if says("password authentication failed") => fix(GENERAL),
         code => Advice {
             remedy: GENERAL,
-            retry_helps: ["08", "53", "57", "55P03", "25P03", "25006"]
-                .iter()
-                .any(|class| code.starts_with(class)),
+            retry_helps: class::of_postgres(code) != Class::Refusal,
         },
     }
 }

@@ -6,7 +6,7 @@ use std::error::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sqlx::error::{DatabaseError, ErrorKind};
 
-use super::{Outage, StoreError};
+use super::{StoreError, class};
 
 /// An error as PostgreSQL reports it.
 #[derive(Debug, Serialize, Deserialize, thiserror::Error)]
@@ -18,20 +18,17 @@ struct Reported {
 
 impl Serialize for StoreError {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let own = match self {
-            Self::Busy => return serializer.serialize_none(),
-            Self::Unavailable {
-                cause: Outage::Database(cause),
-            }
-            | Self::Collision { cause }
-            | Self::Statement { cause } => cause.as_database_error().and_then(DatabaseError::code),
-            _ => None,
-        };
-        // A connection exception, a data exception, or an internal error.
+        if matches!(self, Self::Busy) {
+            return serializer.serialize_none();
+        }
+        // The code alone does not say that the session has ended.
+        let own = self.reported().filter(|reported| !class::ends_session(*reported));
+        let own = own.and_then(DatabaseError::code);
+        // A connection exception, a data exception, or a refused statement.
         let like = match self {
             _ if self.is_unavailable() => "08000",
             _ if self.is_lasting() => "22000",
-            _ => "XX000",
+            _ => "42000",
         };
         serializer.serialize_some(&Reported {
             code: own.unwrap_or(like.into()).into(),
@@ -79,13 +76,14 @@ mod tests {
 
     #[test]
     fn an_error_means_the_same_on_another_node() {
-        let of_server = ["55P03", "40P01", "23505", "53100", "42501", "57P01"].map(|code| {
+        let of_server = ["55P03", "40P01", "23505", "53100", "42501", "57P01", "XX000"].map(|code| {
             let (code, message) = (code.into(), String::new());
             StoreError::from(sqlx::Error::from(Reported { code, message }))
         });
         let own = [
             StoreError::Busy,
             StoreError::closed(),
+            sqlx::Error::RowNotFound.into(),
             StoreError::Damaged { column: "id" },
         ];
         let meaning = |it: &StoreError| {

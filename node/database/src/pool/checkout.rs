@@ -7,10 +7,11 @@ use futures_util::TryStreamExt;
 use rookery_base::share::Place;
 use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::{Arguments, AssertSqlSafe, Either, Execute, Executor, PgConnection, Postgres, Row};
-use tokio::sync::OwnedSemaphorePermit;
 
-use super::{Pool, Sessions, Slot, recovery, timeouts};
+use super::recovery::{self, Committing};
+use super::{Pool, Sessions, Slot, timeouts};
 use crate::StoreError;
+use crate::error::class::{self, Class};
 use crate::gate::{Counting, MARK_BEHIND, instance};
 use crate::timing::progress;
 use crate::turns::Turns;
@@ -20,7 +21,8 @@ const BEGIN_POOLED: &str = concat!(
     "begin isolation level read committed; ",
     timeouts!("set local", "2s", "3s"),
     "select ",
-    instance!()
+    instance!(),
+    ", pg_backend_pid()"
 );
 
 /// The rows of an answer, and how many its statements have changed.
@@ -39,7 +41,7 @@ pub(crate) struct Checkout {
     /// An answer is due, or a transaction is open.
     is_unfinished: bool,
     scope: Scope,
-    committing: Option<OwnedSemaphorePermit>,
+    committing: Option<Committing>,
     place: Option<Place>,
 }
 
@@ -53,6 +55,7 @@ impl Checkout {
             let (mut checkout, rows) = Self::first(pool, turns, Scope::Transaction, || sqlx::raw_sql(begin)).await?;
             if let (Some(row), Some(open)) = (rows.first(), &mut checkout.slot().open) {
                 open.round = pool.gate.reach(row.try_get(0)?);
+                open.process = row.try_get(1)?;
             }
             if pool.gate.admits() {
                 return Ok(checkout);
@@ -190,7 +193,11 @@ impl Checkout {
         if !pool.gate.admits() || open.as_ref().is_some_and(|open| open.round != pool.gate.round()) {
             return Err(StoreError::away("has changed during a transaction"));
         }
-        self.committing = Some(permit);
+        let process = open.as_ref().map(|open| open.process);
+        self.committing = process.map(|process| Committing {
+            process,
+            _right: permit,
+        });
         Ok(())
     }
 
@@ -235,8 +242,9 @@ impl Checkout {
             }
             _ => {}
         }
-        // A pooler's errors, of class 08, do not say that the server has ended the commit.
-        if code.is_some_and(|code| !code.starts_with("08")) {
+        // The errors of poolers and proxies, of class 08 or without a meaning, do not say that the server has ended the commit.
+        let is_of_server = |code: String| !code.starts_with("08") && class::of_postgres(&code) != Class::Unexplained;
+        if code.is_some_and(is_of_server) {
             self.committing = None;
         }
         error

@@ -66,6 +66,7 @@ async fn connect(mut slot: Slot) -> Result<Slot, StoreError> {
     slot.open = Some(Open {
         connection: reached.connection,
         round: pool.gate.reach(reached.instance),
+        process: reached.process,
         opened: now,
         used: now,
     });

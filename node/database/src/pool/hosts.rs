@@ -12,7 +12,8 @@ use sqlx::{PgConnection, Row};
 
 use super::{Sessions, timeouts};
 use crate::StoreError;
-use crate::connect::Target;
+use crate::connect::{Target, may_pass};
+use crate::error::NO_WRITABLE_HOST;
 use crate::gate::{Gate, instance, is_inspecting};
 use crate::timing::{CONNECTING_TRIPS, progress};
 
@@ -27,7 +28,7 @@ macro_rules! introduction {
         concat!(
             "select ",
             instance!(),
-            ", current_setting('transaction_read_only') = 'off'"
+            ", current_setting('transaction_read_only') = 'off', pg_backend_pid()"
         )
     };
 }
@@ -62,6 +63,7 @@ pub(crate) struct Reached {
     pub(crate) connection: PgConnection,
     pub(super) instance: i64,
     pub(super) is_writable: bool,
+    pub(super) process: i32,
     pub(super) host: usize,
 }
 
@@ -114,9 +116,9 @@ impl Hosts {
                 Ok(Some(Ok(reached))) if self.may_settle_for(&reached, gate) => {
                     second_best = second_best.filter(|best| best.is_writable).or(Some(reached));
                 }
-                Ok(Some(Ok(_))) => _ = failure.get_or_insert(StoreError::away("has no host that takes writes")),
+                Ok(Some(Ok(_))) => _ = failure.get_or_insert(StoreError::away(NO_WRITABLE_HOST)),
                 // A wrong password says more than another host that is down.
-                Ok(Some(Err(error))) => failure = failure.filter(|_| error.is_unavailable()).or(Some(error)),
+                Ok(Some(Err(error))) => failure = failure.filter(|_| may_pass(&error)).or(Some(error)),
                 Err(_) if second_best.is_none() && failure.is_none() => {}
                 // A standby or a replaced primary that answers sooner must not hide a primary that is far away.
                 Err(_) if began.elapsed() < SILENT_FOR => {}
@@ -151,6 +153,7 @@ impl Hosts {
             connection,
             instance: row.try_get(0)?,
             is_writable: row.try_get(1)?,
+            process: row.try_get(2)?,
             host,
         })
     }

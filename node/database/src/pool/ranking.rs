@@ -134,7 +134,7 @@ async fn describe(connection: &mut PgConnection, instance: i64) -> Result<Primar
     };
     let timeline = sqlx::raw_sql(TIMELINE).fetch_one(connection).await;
     let timeline = match timeline.map_err(StoreError::from) {
-        Err(StoreError::Statement { .. }) => None,
+        Err(error) if error.is_objection() => None,
         answer => Some(answer?),
     };
     Ok(Primary {

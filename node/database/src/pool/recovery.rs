@@ -2,7 +2,7 @@
 //! statements prepared. Otherwise it is closed.
 //!
 //! A `commit` that waits for a standby outlives its connection, and to cancel it would report a success. So it keeps its slot for as long
-//! as the server shows such waits.
+//! as the server shows that its own process waits. The waits of all others, such as of a stream of replication, keep no slot.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -15,6 +15,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{Checkout, Open, Pool, Slot};
 use crate::StoreError;
+use crate::error::NO_COMMITS;
 use crate::timing::patience;
 
 /// The least time that a connection gets to show that it works, beyond its round trips.
@@ -22,28 +23,46 @@ const GRACE: Duration = Duration::from_secs(1);
 
 const ASK_EVERY: Duration = Duration::from_millis(250);
 
-/// Each role sees the waits of its own sessions.
-const COMMITS_WAIT: &str = "select exists (select 1 from pg_stat_activity
-    where datname = current_database() and usename = session_user and state = 'active'
-        and (wait_event = 'SyncRep' or wait_event ilike 'wal%') and query_start < clock_timestamp() - interval '1 second')";
+/// A slot is freed if the server has not said for this long whether its commit waits.
+const UNANSWERED_MAX: Duration = Duration::from_secs(10);
+
+/// The processes whose commits wait. Each role sees the waits of its own sessions.
+const COMMITS_WAIT: &str = "select pid from pg_stat_activity
+    where datname = current_database() and usename = session_user and backend_type = 'client backend' and state = 'active'
+        and (wait_event = 'SyncRep' or wait_event ilike 'wal%') and query_start < clock_timestamp() - interval '1 second'";
+
+/// A commit that was sent, and is not answered yet.
+pub(super) struct Committing {
+    pub(super) process: i32,
+    pub(super) _right: OwnedSemaphorePermit,
+}
 
 /// The commits that have no answer, long after their callers gave up.
 #[derive(Default)]
 pub(super) struct Hanging {
     count: AtomicUsize,
-    /// When the server last said whether commits wait, and what it said.
-    last: Mutex<Option<(Instant, bool)>>,
+    last: Mutex<Asked>,
+}
+
+/// The last question about commits that wait.
+#[derive(Default)]
+struct Asked {
+    at: Option<Instant>,
+    /// None without an answer.
+    waiting: Option<Vec<i32>>,
+    /// When a commit of this node was last seen to wait.
+    found: Option<Instant>,
 }
 
 pub(super) async fn right_to_commit(pool: &Pool) -> Result<OwnedSemaphorePermit, StoreError> {
     if pool.hanging.count.load(Ordering::Relaxed) >= pool.size.saturating_sub(1).max(1) {
-        return Err(StoreError::away("confirms no commits"));
+        return Err(StoreError::away(NO_COMMITS));
     }
     let permit = Arc::clone(&pool.commits).acquire_owned().await;
     permit.map_err(|_| StoreError::closed())
 }
 
-pub(super) fn begin(mut slot: Slot, scope: Scope, committing: Option<OwnedSemaphorePermit>) {
+pub(super) fn begin(mut slot: Slot, scope: Scope, committing: Option<Committing>) {
     // Outside of the slot it is closed if the task never ends.
     let open = slot.open.take();
     if let Ok(runtime) = tokio::runtime::Handle::try_current()
@@ -53,7 +72,7 @@ pub(super) fn begin(mut slot: Slot, scope: Scope, committing: Option<OwnedSemaph
     }
 }
 
-async fn recover(mut slot: Slot, open: Option<Open>, scope: Scope, committing: Option<OwnedSemaphorePermit>) {
+async fn recover(mut slot: Slot, open: Option<Open>, scope: Scope, committing: Option<Committing>) {
     let pool = Arc::clone(&slot.pool);
     let (round, waited) = match &open {
         Some(open) => (open.round, open.used.elapsed()),
@@ -68,12 +87,18 @@ async fn recover(mut slot: Slot, open: Option<Open>, scope: Scope, committing: O
     let undone = timeout(within, &mut undoing).await;
     let is_pending = undone.is_err();
     slot.open = undone.ok().flatten();
-    if slot.open.is_some() || committing.is_none() {
+    let Some(committing) = committing.filter(|_| slot.open.is_none()) else {
         return;
-    }
+    };
     pool.hanging.count.fetch_add(1, Ordering::Relaxed);
     let ended = async {
-        while pool.gate.round() == round && !pool.free_count.is_closed() && pool.size > 1 && may_wait(&pool).await {
+        let mut answered = Instant::now();
+        while pool.gate.round() == round && !pool.free_count.is_closed() && pool.size > 1 {
+            match timeout(UNANSWERED_MAX, waits(&pool, committing.process)).await {
+                Ok(Some(true)) => answered = Instant::now(),
+                Ok(None) if answered.elapsed() < UNANSWERED_MAX => {}
+                Ok(Some(false) | None) | Err(_) => return,
+            }
             sleep(ASK_EVERY).await;
         }
     };
@@ -115,28 +140,28 @@ fn probe_idle(pool: &Arc<Pool>, within: Duration) {
     }
 }
 
-/// Whether commits wait on the server, or it does not say.
-async fn may_wait(pool: &Arc<Pool>) -> bool {
+/// Whether the commit of this process waits on the server. None if the server does not say.
+async fn waits(pool: &Arc<Pool>, process: i32) -> Option<bool> {
     let mut last = pool.hanging.last.lock().await;
-    if let Some((_, do_wait)) = last.filter(|(at, _)| at.elapsed() < ASK_EVERY) {
-        return do_wait;
+    if last.at.is_none_or(|at| at.elapsed() >= ASK_EVERY) {
+        last.waiting = timeout(patience(pool.distance()), ask(pool)).await.ok().flatten();
+        last.at = Some(Instant::now());
     }
-    let asking = async {
-        let mut checkout = Checkout::of(pool.take_open().await.ok()?.0);
-        let rows = checkout.script(COMMITS_WAIT).await;
-        checkout.finish();
-        match rows {
-            Ok(rows) => rows.first()?.try_get(0).ok(),
-            // A role that may not ask must not lose its slots for good.
-            Err(error) => (!error.is_unavailable()).then_some(false),
-        }
-    };
-    let Ok(Some(do_wait)) = timeout(patience(pool.distance()), asking).await else {
-        return true;
-    };
-    let before = last.replace((Instant::now(), do_wait));
-    if do_wait && before.is_none_or(|(at, did_wait)| !did_wait || at.elapsed() > patience(pool.distance())) {
+    let does_wait = last.waiting.as_ref()?.contains(&process);
+    let is_news = |before: Option<Instant>| before.is_none_or(|at| at.elapsed() > patience(pool.distance()));
+    if does_wait && is_news(last.found.replace(Instant::now())) {
         tracing::warn!("the database confirms no commits: they wait for its synchronous standby or its disk");
     }
-    do_wait
+    Some(does_wait)
+}
+
+async fn ask(pool: &Arc<Pool>) -> Option<Vec<i32>> {
+    let mut checkout = Checkout::of(pool.take_open().await.ok()?.0);
+    let rows = checkout.script(COMMITS_WAIT).await;
+    checkout.finish();
+    match rows {
+        Ok(rows) => rows.iter().map(|row| row.try_get(0).ok()).collect(),
+        // A role that may not ask must not lose its slots.
+        Err(error) => error.is_objection().then(Vec::new),
+    }
 }
