@@ -114,7 +114,7 @@ tests:
           - exp_labels: {severity: page, job: rookery, instance: a}
             exp_annotations:
               summary: "a cannot reach its database, or it takes no writes"
-              action: "Zones, named and stored matches stand still after 10 s, the others play on. New accounts, matches, queues, worlds and stored chat are refused until it is back: look at the database."
+              action: "Zones, named and stored matches stand still after 10 s, the others play on. New accounts, matches, queues, worlds and stored chat are refused until it is back: look at the database. `rookery status` names the cause."
       - eval_time: 3m
         alertname: RookeryNoLeader
         exp_alerts:
@@ -293,6 +293,29 @@ tests:
             exp_annotations:
               summary: "3 matches of a have no backup"
               action: "`rookery match list` shows which. Look for nodes that are full, older, or cannot compile the module."
+  - name: a node that is cut off from the database, one that lacks a right, and one in an outage for all
+    interval: 10s
+    input_series:
+      - {series: 'rookery_store_fault{job="rookery",instance="a",cause="unreachable"}', values: "1x9"}
+      - {series: 'rookery_store_fault{job="rookery",instance="a",cause="denied"}', values: "0x9"}
+      - {series: 'rookery_store_down_here{job="rookery",instance="a"}', values: "1x9"}
+      - {series: 'rookery_store_fault{job="rookery",instance="b",cause="denied"}', values: "1x9"}
+      - {series: 'rookery_store_up{job="rookery",instance="b"}', values: "1x9"}
+      - {series: 'rookery_store_fault{job="rookery",instance="c",cause="unreachable"}', values: "1x9"}
+      - {series: 'rookery_store_down_here{job="rookery",instance="c"}', values: "0x9"}
+      - {series: 'rookery_store_up{job="rookery",instance="c"}', values: "0x9"}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: RookeryNodeCannotWrite
+        exp_alerts:
+          - exp_labels: {severity: page, job: rookery, instance: a, cause: unreachable}
+            exp_annotations:
+              summary: "a cannot write although the database runs (unreachable)"
+              action: "Check the way from this node to the host of its store.url. `rookery status` has the database's own words."
+          - exp_labels: {severity: page, job: rookery, instance: b, cause: denied}
+            exp_annotations:
+              summary: "b cannot write although the database runs (denied)"
+              action: "Grant its user the right to read and write all tables. `rookery status` has the database's own words."
   - name: lost writes and two primaries
     interval: 10s
     input_series:

@@ -45,7 +45,21 @@ groups:
           severity: page
         annotations:
           summary: "{{ $labels.instance }} cannot reach its database, or it takes no writes"
-          action: "Zones, named and stored matches stand still after 10 s, the others play on. New accounts, matches, queues, worlds and stored chat are refused until it is back: look at the database."
+          action: "Zones, named and stored matches stand still after 10 s, the others play on. New accounts, matches, queues, worlds and stored chat are refused until it is back: look at the database. `rookery status` names the cause."
+      - alert: RookeryNodeCannotWrite
+        expr: rookery_store_fault == 1 and on (job, instance) (rookery_store_down_here == 1 or rookery_store_up == 1)
+        for: 15s
+        labels:
+          severity: page
+        annotations:
+          summary: "{{ $labels.instance }} cannot write although the database runs ({{ $labels.cause }})"
+          action: >-
+            {{ if eq $labels.cause "unreachable" }}Check the way from this node to the host of its store.url.
+            {{- else if eq $labels.cause "login" }}Let the database accept the user and password of its store.url.
+            {{- else if eq $labels.cause "connections" }}Lower store.connections, or raise max_connections.
+            {{- else if eq $labels.cause "read_only" }}Let its store.url lead to the primary, and make its user writable.
+            {{- else if eq $labels.cause "denied" }}Grant its user the right to read and write all tables.
+            {{- else }}Check the database's standby, disk and locks.{{ end }} `rookery status` has the database's own words.
       - alert: RookeryStoreWritesLost
         expr: |
           sum by (job) (

@@ -86,5 +86,6 @@ mod cluster {
     mod wire;
     mod witness;
     mod worlds;
+    mod writing;
     mod zones;
 }

@@ -151,7 +151,7 @@ function away({ value, error }) {
     const advice = others.length > 0 ? ["Try ", others] : "Every other node has the same console.";
     return callout("bad", title, " This page shows its last answers, and keeps asking. ", advice);
   }
-  if (!own?.why?.startsWith("the store")) return null;
+  if (!own?.why?.startsWith("the store") || own.why.startsWith("the store refuses statements")) return null;
   const title = h("strong", {}, `${own.why.replace("the store", "The database")}.`);
   return callout("bad", title, " Running matches go on. Sign-ins, new matches and most pages here wait for it.");
 }

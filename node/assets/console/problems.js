@@ -68,6 +68,8 @@ function ofNode(node, isAlone) {
   const add = (tone, text, more) => void found.push({ tone, text, ...more });
   if (suspicion) add("warn", `${name} has not answered for ${duration(suspicion.since_ms)}, and may be down.${heard}`);
   else if (why?.startsWith("the store")) add("bad", `${name} says that ${why.replace("store", "database")}.`);
+  else if (why?.startsWith("it cannot write"))
+    add("bad", `${name} takes no new players, since ${why.replace("the store", "the database")}.`);
   else if (why) add("warn", `${name} takes no players: ${why}.`);
   else if (state === "dead") add("bad", `${name} is dead.${heard}`, { forget: name });
   else if (state !== "leaving" && !node.answered) add("warn", `${name} did not answer within a second.${heard}`);

@@ -30,7 +30,9 @@ pub use labels::{
     CallOutcome, CommitOutcome, DiscoverySource, MeshLimit, ModuleFault, ModuleWork, MoveReason, ParkingOutcome,
     PauseReason, Publishing, RateClass, ReleaseOutcome, ResumedFrom, SaveOutcome, SleepOutcome, UpgradeOutcome,
 };
-use labels::{DIRECTIONS, DirectoryKind, GroupPlace, LOOKUP_ANSWERS, MEMBER_STATES, PROBES, ROLES, ZONE_STATES};
+use labels::{
+    DIRECTIONS, DirectoryKind, GroupPlace, LOOKUP_ANSWERS, MEMBER_STATES, PROBES, ROLES, STORE_FAULTS, ZONE_STATES,
+};
 pub use labels::{EndpointOutcome, HookOutcome, JobOutcome, OpsRefusal, PasswordEvent, ProviderOutcome, ReadOutcome};
 pub use labels::{GateOutcome, ShareLimit, SharePause};
 pub use mesh::MeshFigures;
@@ -836,6 +838,8 @@ metrics! {
         "operation",
     );
     pub store_up: IntGauge = gauge("rookery_store_up", "1 while the database answers.");
+    store_fault: IntGaugeVec = gauges_from("rookery_store_fault", "1 for the cause why the node cannot write.", "cause", STORE_FAULTS);
+    pub store_down_here: IntGauge = gauge("rookery_store_down_here", "1 while the node is not ready, because it cannot write and other nodes can.");
     pub store_writes_lost: IntCounter = counter(
         "rookery_store_writes_lost_total",
         "Times that the node has found the database behind what it had acknowledged.",
@@ -1174,6 +1178,15 @@ impl Metrics {
     /// Copies how many operations the store's full queue has refused since the node started.
     pub fn store_refusals(&self, counted: u64) {
         raise_to(&self.store_refused, counted);
+    }
+
+    /// Sets the cause why the node cannot write, if there is one.
+    pub fn store_fault(&self, cause: Option<&'static str>) {
+        set_states(
+            &self.store_fault,
+            STORE_FAULTS,
+            &cause.map(|cause| (cause, 1)).into_iter().collect(),
+        );
     }
 
     /// Copies how often the database's clock has stepped since the node started.

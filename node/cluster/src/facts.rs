@@ -35,6 +35,12 @@ pub const POSITION: &str = "dbpos";
 /// The [build](crate::relay::build) of the far nodes whose operations on the database it can run.
 pub const RELAYS: &str = "dbrelay";
 
+/// A number while its renewals fail, which others repeat in [`WRITE_ANSWERS`] when they have written since.
+pub const WRITE_QUESTION: &str = "dbask";
+pub const WRITE_ANSWERS: &str = "dbwrote";
+/// It cannot write while others can. It also states [`FULL`] then.
+pub const UNWRITABLE: &str = "nowrite";
+
 /// The modules that it has compiled, by [`modules_fact`].
 pub const MODULES: &str = "mods";
 /// The modules of which it serves an older version than the newest, by [`outdated_fact`].

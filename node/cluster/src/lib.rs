@@ -20,3 +20,6 @@ pub mod retry;
 pub mod roll;
 pub mod settings;
 pub mod turns;
+mod writers;
+
+pub use self::readiness::ADMITTED_IN_DOUBT;

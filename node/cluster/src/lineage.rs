@@ -11,8 +11,8 @@ mod choice;
 mod heard;
 mod hosts;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -23,7 +23,7 @@ use rookery_gossip::Member;
 use rookery_protocol::peer::lineage::Position;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 use rookery_protocol::{MatchId, NodeLife};
-use rookery_store::{Gate, Passage, Sight, StoreError};
+use rookery_store::{Gate, Passage, Sight, StoreError, outranks};
 use tokio::time::{Instant, sleep, timeout};
 
 use self::choice::{Choice, Verdict};
@@ -65,10 +65,14 @@ type Positions = Vec<(NodeLife, Position)>;
 /// Whether this node has a match, in any form.
 pub type Has = Box<dyn Fn(MatchId) -> bool + Send + Sync>;
 
+/// Whether a life has started while this node could not write, and is not known to use its database.
+pub type IsUnproven = Box<dyn Fn(&NodeLife) -> bool + Send + Sync>;
+
 pub struct Lineage {
     context: Arc<NodeContext>,
     peers: Peers,
     has: Has,
+    is_unproven: OnceLock<IsUnproven>,
     /// See [`Position::mended_ms`].
     mended_ms: AtomicU64,
     heard: Mutex<Heard>,
@@ -84,9 +88,19 @@ impl Lineage {
             context,
             peers,
             has,
+            is_unproven: OnceLock::new(),
             mended_ms,
             heard: Mutex::default(),
         })
+    }
+
+    /// Names the lives that may use a copy. Their counters prove no loss, and their primaries count only if they outrank this node's.
+    pub fn distrust(&self, is_unproven: IsUnproven) {
+        self.is_unproven.get_or_init(|| is_unproven);
+    }
+
+    fn trusts(&self, life: &NodeLife) -> bool {
+        self.is_unproven.get().is_none_or(|is_unproven| !is_unproven(life))
     }
 
     /// Returns only when the node must start again, because the database was replaced on purpose.
@@ -176,6 +190,7 @@ impl Lineage {
         if was != Passage::Open {
             known.extend(self.ask(false).await);
         }
+        known.retain(|(life, _)| self.trusts(life));
         let Some(mut sight) = store.inspect(&known).await? else {
             // A pooler keeps its connections when its server becomes a standby, and no write passes the gate to find that out.
             if gate.passage() != Passage::Open {
@@ -195,12 +210,13 @@ impl Lineage {
                 doubts += 1;
             }
             let answers = self.ask(true).await;
-            others.extend(
-                answers
-                    .iter()
-                    .filter_map(|(life, other)| Some((life.name.clone(), other.primary?))),
-            );
-            known.extend(answers);
+            others.extend(answers.iter().filter_map(|(life, other)| {
+                let primary = other
+                    .primary
+                    .filter(|it| self.trusts(life) || outranks(it, &sight.primary))?;
+                Some((life.name.clone(), primary))
+            }));
+            known.extend(answers.into_iter().filter(|(life, _)| self.trusts(life)));
             match store.inspect(&known).await? {
                 Some(again) if again.primary.instance == instance => sight = again,
                 Some(_) | None => return Ok(true),

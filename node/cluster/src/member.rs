@@ -5,6 +5,7 @@
 //! [`Peers`](super::peers::Peers) does that.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -29,6 +30,8 @@ pub struct LocalMember {
     joined_ms: OnceLock<u64>,
     /// Since when this node has reached neither the store nor a majority.
     pub(super) unsupported_since_ms: Mutex<Option<u64>>,
+    /// Whether this node cannot write while others can.
+    pub(super) is_down_here: AtomicBool,
     region: Option<String>,
     draining: Draining,
     pub(super) roll: Roll,
@@ -67,6 +70,7 @@ impl LocalMember {
         }
         Self {
             unsupported_since_ms: Mutex::default(),
+            is_down_here: AtomicBool::new(false),
             roll: Roll::new(&context.config().timing()),
             preparing: Mutex::default(),
             not_admitted: Mutex::default(),

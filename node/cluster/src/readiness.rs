@@ -1,6 +1,7 @@
 //! Whether players may be sent to this node, and if not, why. Load balancers (`/readyz`), clients that open a session
 //! and `rookery status` all get the same answer.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use rookery_base::clock::boot_ms;
@@ -9,6 +10,9 @@ use rookery_gossip::{Reach, RefusedPeer, SourceStatus};
 
 use super::member::LocalMember;
 use super::roll::Standing;
+
+/// The words by which a peer's refusal takes back that it has admitted this node. Other releases read them, so do not reword them.
+pub const ADMITTED_IN_DOUBT: &str = "admitted during an outage";
 
 /// A node that was ready before must be refused by this many addresses before it believes that it is shut out. With
 /// one, a single misconfigured newcomer could stop a node that serves players alone.
@@ -40,8 +44,27 @@ impl LocalMember {
         } else if self.unsupported_for_ms().is_some() {
             Some("cut off: it reaches neither the store nor a majority of the nodes".into())
         } else {
-            None
+            self.down_here()
         }
+    }
+
+    /// Whether this node is not ready for a reason under which its matches play on, so that their players may resume their sessions.
+    pub fn takes_only_resumes(&self) -> bool {
+        self.unsupported_for_ms().is_some() || self.down_here().is_some()
+    }
+
+    /// Why this node cannot write, if other nodes can.
+    pub fn down_here(&self) -> Option<String> {
+        let why = self
+            .is_down_here
+            .load(Ordering::Relaxed)
+            .then(|| self.store_problem())??;
+        Some(format!("it cannot write while other nodes can: {why}"))
+    }
+
+    /// Returns what was set before.
+    pub(super) fn set_down_here(&self, is_down: bool) -> bool {
+        self.is_down_here.swap(is_down, Ordering::Relaxed)
     }
 
     /// Notes whether this node's lease has ended for lack of both the store and a majority.
@@ -61,10 +84,37 @@ impl LocalMember {
         self.context.store().fault().map(|fault| format!("the store {fault}"))
     }
 
+    /// The [impairment](Self::impairment) with its cause and the way out, or that the store refuses only some statements.
+    pub fn store_problem(&self) -> Option<String> {
+        match (self.impairment(), self.context.store().diagnosis()) {
+            (Some(impairment), Some(diagnosis)) => Some(format!("{impairment}: {diagnosis}")),
+            (None, Some(diagnosis)) => Some(format!("the store refuses statements: {diagnosis}")),
+            (impairment, None) => impairment,
+        }
+    }
+
+    /// Whether this node was ready only because a peer had admitted it in doubt, and that peer has refused it since.
+    pub fn is_expelled(&self) -> bool {
+        self.is_joined() && self.not_admitted.lock().is_some()
+    }
+
     /// The reason why this node is kept out of its cluster, if it is. A node that has served players and sees other members is part
     /// of a cluster, whoever else refuses it or cannot reach it.
     pub fn shut_out(&self) -> Option<String> {
         let (cluster, is_newcomer) = (self.context.cluster(), !self.is_joined());
+        // The peer that has expelled it stays listed as dead.
+        if !is_newcomer && self.standing() != Standing::Connected {
+            let mut not_admitted = self.not_admitted.lock();
+            if not_admitted.is_none() {
+                *not_admitted = expelled(&cluster.discovery_status());
+                if let Some(why) = &*not_admitted {
+                    tracing::warn!(why, "this node takes no players until the cluster lets it in");
+                }
+            }
+            if not_admitted.is_some() {
+                return not_admitted.clone();
+            }
+        }
         if self.has_company() {
             *self.not_admitted.lock() = None;
             return match &*cluster.reach().borrow() {
@@ -152,6 +202,19 @@ fn why_alone(sources: &[SourceStatus], refused: &[RefusedPeer]) -> String {
     } else {
         "no seed has answered yet".to_owned()
     }
+}
+
+/// The refusal by a peer that had admitted this node in doubt. Without that outage the node would never have been ready.
+fn expelled(sources: &[SourceStatus]) -> Option<String> {
+    let addresses = sources.iter().flat_map(|source| &source.addresses);
+    addresses.filter(|address| address.not_admitted).find_map(|address| {
+        let why = address
+            .last_error
+            .as_ref()
+            .filter(|why| why.contains(ADMITTED_IN_DOUBT))?;
+        let (addr, why) = (address.addr, why.trim_start_matches("refused, "));
+        Some(format!("the cluster refuses this node, at {addr}: {why}"))
+    })
 }
 
 /// Counts only addresses that this node dials, which its own configuration names. Nodes that merely connect to it have

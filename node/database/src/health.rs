@@ -2,16 +2,20 @@
 //!
 //! A read-only replica answers pings, and so does a server with a full disk. The node's own renewals show whether it takes writes.
 
+mod cause;
+
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rookery_base::clock::boot_ms;
 use rookery_boxed::boxed;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
+pub use self::cause::{Cause, Diagnosis};
 use super::clock::DatabaseClock;
+use super::gate::is_inspecting;
 use super::sql::{Database, Sql, args, urgently};
 use super::timing::CONNECTING_TRIPS;
 use super::{Observe, StoreError, timed};
@@ -22,22 +26,48 @@ const PING_EVERY: Duration = Duration::from_secs(1);
 /// The timeout of a ping. It is short, so that `/readyz` follows an outage within three seconds.
 const PING_DEADLINE: Duration = Duration::from_secs(2);
 
-/// How long a write that found the disk full counts. A renewal proves nothing then: it may fit where an insert does not.
-const FULL_FOR_MS: u64 = 30_000;
+/// How long a statement counts that found the disk full or lacked a right. A renewal proves nothing then: it may fit where an insert does
+/// not, and it uses one table.
+const REFUSAL_COUNTS_MS: u64 = 30_000;
+
+/// When a node's last renewals began, by [`boot_ms`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Renewals {
+    pub confirmed_ms: Option<u64>,
+    /// None unless the very last one has failed.
+    pub failed_ms: Option<u64>,
+}
 
 /// What recent requests have shown.
 #[derive(Debug, Default)]
 pub struct Health {
-    is_silent: AtomicBool,
-    is_renewal_failing: AtomicBool,
-    full_until_ms: AtomicU64,
+    state: Mutex<State>,
     answered: Notify,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    ping: Option<Diagnosis>,
+    renewal: Option<Diagnosis>,
+    renewals: Renewals,
+    /// Each with the time until which it counts.
+    full: Option<(Diagnosis, u64)>,
+    denied: Option<(Diagnosis, u64)>,
+}
+
+fn current(refusal: &Option<(Diagnosis, u64)>) -> Option<&Diagnosis> {
+    let (diagnosis, until_ms) = refusal.as_ref()?;
+    (boot_ms() < *until_ms).then_some(diagnosis)
 }
 
 impl Health {
     pub fn note(&self, error: &StoreError) {
+        let refusal = || Some((Diagnosis::of(error, Cause::Other), boot_ms() + REFUSAL_COUNTS_MS));
         if error.is_disk_full() {
-            self.full_until_ms.store(boot_ms() + FULL_FOR_MS, Ordering::Relaxed);
+            self.state.lock().full = refusal();
+        } else if error.code().as_deref() == Some("42501") && !is_inspecting() {
+            // An inspection also calls functions that it can do without.
+            self.state.lock().denied = refusal();
         }
     }
 
@@ -46,21 +76,48 @@ impl Health {
         self.answered.notify_waiters();
     }
 
-    /// Records whether this node's renewal has failed, and returns whether the one before had.
-    pub fn note_renewal(&self, has_failed: bool) -> bool {
-        self.is_renewal_failing.swap(has_failed, Ordering::Relaxed)
+    /// Records the outcome of this node's renewal, and returns whether the one before had failed.
+    pub fn note_renewal(&self, began_ms: u64, error: Option<&StoreError>) -> bool {
+        let mut state = self.state.lock();
+        state.renewals.failed_ms = error.map(|_| began_ms);
+        if error.is_none() {
+            state.renewals.confirmed_ms = Some(began_ms);
+            // The right was granted again, or the next statement that lacks it says so.
+            if state
+                .renewal
+                .as_ref()
+                .is_some_and(|before| before.cause == Cause::Denied)
+            {
+                state.denied = None;
+            }
+        }
+        let diagnosis = error.map(|error| Diagnosis::of(error, Cause::Other));
+        std::mem::replace(&mut state.renewal, diagnosis).is_some()
+    }
+
+    pub fn renewals(&self) -> Renewals {
+        self.state.lock().renewals
     }
 
     pub fn fault(&self) -> Option<&'static str> {
-        if self.is_silent.load(Ordering::Relaxed) {
+        let state = self.state.lock();
+        if state.ping.is_some() {
             Some("does not answer")
-        } else if boot_ms() < self.full_until_ms.load(Ordering::Relaxed) {
+        } else if current(&state.full).is_some() {
             Some("takes no writes: its disk is full")
         } else {
-            self.is_renewal_failing
-                .load(Ordering::Relaxed)
-                .then_some("takes no writes")
+            state.renewal.as_ref().map(|_| "takes no writes")
         }
+    }
+
+    /// The cause of the [fault](Self::fault), or without one a right that a statement has lacked.
+    pub fn diagnosis(&self) -> Option<Diagnosis> {
+        let state = self.state.lock();
+        let (ping, renewal) = (state.ping.as_ref(), state.renewal.as_ref());
+        ping.or(current(&state.full))
+            .or(renewal)
+            .or(current(&state.denied))
+            .cloned()
     }
 }
 
@@ -92,7 +149,8 @@ pub async fn watch_database(
             () = health.answered.notified() => Ok(()),
             () = tokio::time::sleep(PING_EVERY) => ping(&database, &clock, observe.as_ref()).await,
         };
-        health.is_silent.store(answered.is_err(), Ordering::Relaxed);
+        let failure = answered.as_ref().err();
+        health.state.lock().ping = failure.map(|error| Diagnosis::of(error, Cause::Unreachable));
         let fault = health.fault();
         if !up.send_if_modified(|up| std::mem::replace(up, fault.is_none()) != fault.is_none()) {
             continue;

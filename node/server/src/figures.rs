@@ -49,7 +49,7 @@ pub(super) fn collect(parts: &Parts, metrics: &Metrics) {
             .set(matches.replicator().awaiting_room() as i64);
         metrics.irreplaceable.set(i64::from(matches.others_lack().is_some()));
         let is_cut_off = hub.member().standing() == Standing::CutOff || hub.member().unsupported_for_ms().is_some();
-        metrics.cut_off.set(i64::from(is_cut_off));
+        metrics.cut_off.set(i64::from(is_cut_off || hub.member().is_expelled()));
         metrics
             .backups_overseas
             .set(matches.replicator().backups_overseas() as i64);
@@ -58,6 +58,8 @@ pub(super) fn collect(parts: &Parts, metrics: &Metrics) {
         metrics.chat_channels.set(services.chat.open_count() as i64);
         metrics.leader.set(i64::from(leader.term().is_some()));
         metrics.store_up.set(i64::from(*context.store().up().borrow()));
+        metrics.store_fault(context.store().diagnosis().map(|it| it.cause.label()));
+        metrics.store_down_here.set(hub.member().down_here().is_some().into());
         metrics.store_refusals(context.store().refused_total());
         metrics.store_clock_steps(context.store().clock_steps_total());
         metrics.trace_failures(rookery_base::traces::failed_total());

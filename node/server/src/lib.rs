@@ -313,6 +313,8 @@ impl Node {
             rookery_cluster::facts::RELAYS,
             &rookery_cluster::relay::build(),
         )?;
+        let judge = Arc::clone(&admission);
+        parts.lineage.distrust(Box::new(move |life| judge.is_unproven(life)));
         let (lineage, restored) = (Arc::clone(&parts.lineage), fault.clone());
         context.spawn(async move {
             lineage.keep().await;

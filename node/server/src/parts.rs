@@ -90,6 +90,7 @@ pub(super) fn build(
     // Cluster: the members, the other nodes' answers, the directory, the leader.
     let member = Arc::new(LocalMember::new(Arc::clone(context)));
     context.spawn(Arc::clone(&member).call_roll());
+    context.spawn(Arc::clone(&member).compare_writes());
     let here: Arc<dyn AnswerPeers> = Arc::clone(mesh) as _;
     let peers = Peers::new(Arc::clone(context), here);
     let directory = ClusterDirectory::start(context, &member, &peers);

@@ -243,7 +243,7 @@ fn summary(node: &Receivers) -> NodeSummary {
         players: node.services.presence.players() as u64,
         players_counted: node.directory.players_counted(),
         version: env!("CARGO_PKG_VERSION").into(),
-        why: node.member.why_not_ready().or_else(|| node.member.impairment()),
+        why: node.member.why_not_ready().or_else(|| node.member.store_problem()),
         unix_ms: Some(node.context.unix_ms()),
         others_lack: node.matches.others_lack().map(str::to_owned),
         awaiting_room: Some(node.matches.replicator().awaiting_room() as u64),

@@ -250,7 +250,7 @@ impl SessionHost for Host {
     async fn open(&self, open: SessionOpen, socket: SocketInfo) -> Result<(Arc<Session>, ServerMessage), Refusal> {
         let mut admission = self.identify(&open).await?;
         let hub = &self.hub;
-        if admission.resumed.is_none() && hub.member().unsupported_for_ms().is_some() {
+        if admission.resumed.is_none() && hub.member().takes_only_resumes() {
             return Err(Refusal::new(
                 ErrorCode::NotReady,
                 hub.member().why_not_ready().unwrap_or_default(),
@@ -345,9 +345,9 @@ impl SessionHost for Host {
             let refusal = Refusal::new(ErrorCode::Draining, "the node is leaving the cluster");
             return Err(refusal.with("nodes", self.hub.member().other_urls()));
         }
-        // The matches of a region that is cut off play on, so their players must be able to resume.
+        // The matches of a region that is cut off, or of a node that cannot write, play on, so their players must be able to resume.
         let member = self.hub.member();
-        match member.why_not_ready().filter(|_| member.unsupported_for_ms().is_none()) {
+        match member.why_not_ready().filter(|_| !member.takes_only_resumes()) {
             Some(why) => Err(Refusal::new(ErrorCode::NotReady, why)),
             None => Ok(()),
         }

@@ -1,7 +1,10 @@
 //! The database's health, and the renewals that show whether it takes writes.
 
+use rookery_base::clock::boot_ms;
+use rookery_database::health::Cause;
+
 use super::sql::{Arg, Sql, urgently};
-use super::{Store, StoreError};
+use super::{Diagnosis, Renewals, Store, StoreError};
 
 impl Store {
     /// The database's fault while it is not [up](Store::up), such as `does not answer`.
@@ -12,11 +15,23 @@ impl Store {
         self.inner.health.fault().filter(|_| !*self.inner.up.borrow())
     }
 
+    /// Why this node cannot write, or cannot write everything. None also while it refuses to: its [fault](Self::fault) says all then.
+    pub fn diagnosis(&self) -> Option<Diagnosis> {
+        let is_refusing = matches!(self.gate().map(crate::Gate::passage), Some(crate::Passage::Refused(_)));
+        let counts = |diagnosis: &Diagnosis| diagnosis.cause == Cause::Denied || !*self.inner.up.borrow();
+        self.inner.health.diagnosis().filter(counts).filter(|_| !is_refusing)
+    }
+
+    pub fn renewals(&self) -> Renewals {
+        self.inner.health.renewals()
+    }
+
     /// Runs the statement that renews this node's row, and returns whether it has found the row. It never waits for a connection behind
     /// other requests.
     pub(super) async fn write_renewal(&self, sql: &Sql, args: Vec<Arg>) -> Result<bool, StoreError> {
+        let began_ms = boot_ms();
         let written = urgently(self.write_alone("renew_node", sql, args)).await;
-        let was_failing = self.inner.health.note_renewal(written.is_err());
+        let was_failing = self.inner.health.note_renewal(began_ms, written.as_ref().err());
         if let Err(error) = &written {
             // Other nodes may not have been able to renew either.
             self.inner.clock.interrupt();

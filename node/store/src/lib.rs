@@ -83,6 +83,7 @@ mod zones;
 
 pub use rookery_database::connect::{TOO_FEW_CONNECTIONS, TOO_FEW_CONNECTIONS_REMEDY, check_url};
 pub use rookery_database::gate::{Gate, Passage};
+pub use rookery_database::health::{Diagnosis, Renewals};
 pub use rookery_database::job_bell::EndListener;
 pub use rookery_database::migrate::BUILD;
 pub use rookery_database::ranking::{HostWatch, outranks};

@@ -77,4 +77,33 @@ async fn a_newcomer_with_another_database_is_refused_also_if_it_came_during_an_o
     outage.end().await;
     both_say_why(cluster.node(0), &lucky).await;
     eventually("they have parted", async || !is_admitted().await).await;
+    eventually("it is not ready", async || {
+        ops.get_text("/readyz").await.unwrap().0 == 503
+    })
+    .await;
+    is_shut_out(cluster.node(0), &mut lucky).await;
+    assert_eq!(ops.metric("rookery_cut_off").await, Some(1.0));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_newcomer_on_a_copy_that_came_during_an_outage_stops_nobody_else() {
+    let cluster = TestCluster::builder(1).postgres().start().await;
+    let copy = cluster.snapshot().await;
+    let outage = cluster.take_store().await;
+    let mut lucky = cluster.newcomer("node-2").set("store.url", copy.url()).spawn();
+    lucky.ready().await.guest(Encoding::Json).await;
+    let is_admitted = async || cluster.ops(0).members("ready").await.len() == 2;
+    eventually("it is admitted in doubt", is_admitted).await;
+    // Until it has stated its commits.
+    tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+    outage.end().await;
+    let is_refused = async || lucky.ops().get_text("/readyz").await.unwrap().1.contains(REFUSAL);
+    eventually("it is refused", is_refused).await;
+    is_shut_out(cluster.node(0), &mut lucky).await;
+    assert_eq!(cluster.node(0).log_lines("two primaries"), [""; 0]);
+    assert_eq!(
+        cluster.ops(0).metric("rookery_store_writes_lost_total").await,
+        Some(0.0)
+    );
 }

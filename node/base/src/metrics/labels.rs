@@ -1,6 +1,16 @@
 //! The closed sets of label values. No label contains an id or text of a user.
 
 pub(super) const MEMBER_STATES: &[&str] = &["joining", "ready", "draining", "leaving", "suspect", "dead"];
+pub(super) const STORE_FAULTS: &[&str] = &[
+    "unreachable",
+    "login",
+    "connections",
+    "read_only",
+    "disk_full",
+    "denied",
+    "waiting",
+    "other",
+];
 pub(super) const ZONE_STATES: &[&str] = &["running", "moving", "sleeping", "missing"];
 pub(super) const DIRECTIONS: &[&str; 2] = &["in", "out"];
 pub(super) const PROBES: &[&str] = &["direct", "indirect"];

@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rookery_cluster::ADMITTED_IN_DOUBT;
 use rookery_cluster::member::life_of;
 use rookery_gossip::{Cluster, Members, NodeId, Peer};
 use rookery_protocol::{NodeLife, NodeName};
@@ -32,6 +33,8 @@ pub(crate) struct Admission {
     place: String,
     /// The last life of each name. One that was admitted stays so, whatever a failover loses.
     verdicts: Mutex<BTreeMap<NodeName, (u64, Verdict)>>,
+    /// The lives that have started while this node could not write, and were admitted in doubt, until they prove to use its database.
+    unproven: Mutex<BTreeMap<NodeName, u64>>,
     undecided: Mutex<BTreeSet<NodeId>>,
     has_undecided: Notify,
     members: OnceLock<watch::Receiver<Arc<Members>>>,
@@ -46,6 +49,7 @@ impl Admission {
             local,
             place: rookery_config::mask(url).split('?').take(1).collect(),
             verdicts: Mutex::default(),
+            unproven: Mutex::default(),
             undecided: Mutex::default(),
             has_undecided: Notify::new(),
             members: OnceLock::new(),
@@ -79,8 +83,18 @@ impl Admission {
         }
         let is_news = self.note(&life, verdict);
         match verdict {
-            Verdict::Admit => Ok(()),
+            Verdict::Admit => {
+                self.unproven.lock().remove(&life.name);
+                Ok(())
+            }
             Verdict::Undecided => {
+                if self
+                    .store
+                    .position()
+                    .is_some_and(|own| own.written_at_ms < life.generation)
+                {
+                    self.unproven.lock().insert(life.name, life.generation);
+                }
                 self.undecided.lock().insert(peer.node);
                 self.has_undecided.notify_one();
                 Ok(())
@@ -91,10 +105,20 @@ impl Admission {
                     gate.reconnect();
                 }
                 let (own, other) = (self.local.name.as_str(), life.name.as_str());
-                let evidence = format!("{other} is not registered in {}", self.place);
+                let evidence = match self.is_unproven(&life) {
+                    true => format!(
+                        "{other} was {ADMITTED_IN_DOUBT}, and is not registered in {}",
+                        self.place
+                    ),
+                    false => format!("{other} is not registered in {}", self.place),
+                };
                 Err(format!("{}; {REMEDY}", problem(own, other, &evidence)))
             }
         }
+    }
+
+    pub(crate) fn is_unproven(&self, life: &NodeLife) -> bool {
+        self.unproven.lock().get(&life.name) == Some(&life.generation)
     }
 
     /// The running node whose data directory this one's is a copy of, database and all. It counts only if that node refuses this one.
@@ -140,6 +164,7 @@ impl Admission {
         let mut verdicts = self.verdicts.lock();
         if verdicts.len() >= VERDICTS_MAX {
             verdicts.clear();
+            self.unproven.lock().clear();
         }
         verdicts.insert(life.name.clone(), (life.generation, verdict)) != Some((life.generation, verdict))
     }

@@ -268,6 +268,8 @@ fn hosts(members: &Members, worlds: &Worlds, home: Option<&str>) -> BTreeMap<Nod
         .iter()
         .filter_map(|member| {
             let takes_zones = match member.state {
+                // It can neither start a zone nor hand one over.
+                MemberState::Ready if member.facts.contains_key(rookery_cluster::facts::UNWRITABLE) => return None,
                 MemberState::Ready => region_of(member).zip(home).is_none_or(|(region, home)| region == home),
                 MemberState::Draining => false,
                 // A suspected node may be dead: its zones stay, and it gets none.

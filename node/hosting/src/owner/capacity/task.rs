@@ -7,7 +7,8 @@ use rookery_base::beat;
 use rookery_base::clock::boot_ms;
 use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
-use rookery_cluster::facts::{FULL, HEADROOM, NO_COPIES};
+use rookery_cluster::facts::{FULL, HEADROOM, NO_COPIES, UNWRITABLE};
+use rookery_cluster::member::node_id;
 use rookery_executor::Executor;
 use rookery_platform::clock::process_cpu;
 use rookery_runtime::wasm::MEMORY_ADDRESS_BYTES;
@@ -80,7 +81,6 @@ pub async fn watch(context: Arc<NodeContext>, executor: Executor, capacity: Capa
         state(&context, NO_COPIES, (!figures.takes_copies(now_ms)).then_some("1"));
         if is_full == figures.has_room(now_ms, matches) {
             is_full = !is_full;
-            state(&context, FULL, is_full.then_some("1"));
             match is_full {
                 true if matches >= figures.matches_max() => tracing::warn!(
                     matches,
@@ -96,8 +96,16 @@ pub async fn watch(context: Arc<NodeContext>, executor: Executor, capacity: Capa
                 false => tracing::info!(matches, "this node takes new matches again"),
             }
         }
+        state(&context, FULL, (is_full || cannot_write(&context)).then_some("1"));
         beat::within(LOOK_EVERY).await;
     }
+}
+
+/// A match cannot start on a node that cannot write its row.
+fn cannot_write(context: &NodeContext) -> bool {
+    let members = context.cluster().members().borrow().clone();
+    let own = node_id(&context.local().name).and_then(|node| members.get(&node));
+    own.is_some_and(|own| own.facts.contains_key(UNWRITABLE))
 }
 
 fn log_limits(usage: Option<Usage>, matches_max: u64) {
