@@ -159,6 +159,24 @@ async fn timers_wake_a_match_through_a_crash_and_repeating_ones_pause() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_match_that_wakes_only_to_write_leaves_no_answers_in_the_store() {
+    let cluster = started(1).await;
+    let (_, ana) = player(&cluster).await;
+    let id = sleeper(&cluster, &ana, &[]).await;
+    let mut database = SqlConnection::open(cluster.store_url()).await;
+    for writes in 1..=3 {
+        visit(&ana, &id).await;
+        act(&ana, &id, json!(["job", DAY_MS])).await;
+        put_down(&cluster, &ana, &id).await;
+        assert_eq!(database.number("select count(*) from jobs").await, writes);
+        eventually("its answer is forgotten", async || {
+            database.number("select count(*) from applied_effects").await == 0
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_move_in_a_game_of_days_does_not_wait_for_the_usual_save() {
     let cluster = TestCluster::builder(1).set("matches.store_every", "10m").start().await;
     publish(&cluster, SLEEPER).await;

@@ -7,6 +7,7 @@
 
 use bytes::Bytes;
 use rookery_protocol::PlayerId;
+use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::event::Event;
 use rookery_runtime::matches::part::{HostPart, Nap};
 use rookery_runtime::wasm::Image;
@@ -112,6 +113,11 @@ impl Room {
             () if self.upgrade_watch.has_failures() => Awake::Upgraded,
             () => return None,
         })
+    }
+
+    /// The effect before which nobody can repeat any, once the store has this match as a sleeper.
+    pub(crate) fn first_effect_after_sleep(&self) -> EffectId {
+        saving::repeats::first_open(self.game.part())
     }
 
     /// Takes all that is stored of the match while it sleeps. From then on it must take no event here, unless it is known not to sleep.

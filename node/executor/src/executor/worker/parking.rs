@@ -47,6 +47,9 @@ impl Worker {
             ParkingCommand::Asleep { epoch } if owned.room.epoch() == epoch => {
                 // Nobody is to look for these seats on other nodes.
                 self.threads.seats.lock().set(owned.room.id(), Vec::new());
+                // A room forgets its effects only after some seconds, and a sleeper may never be awake for so long.
+                let before = owned.room.first_effect_after_sleep();
+                self.callbacks.forget_effects(owned.room.id(), before);
                 self.drop_room(slot);
             }
             ParkingCommand::Asleep { .. } => {}

@@ -50,7 +50,7 @@ impl Repeats {
 }
 
 /// The first effect that a match in this state may still ask the store for.
-fn first_open(part: &HostPart) -> EffectId {
+pub(in crate::room) fn first_open(part: &HostPart) -> EffectId {
     let next = EffectId {
         incarnation: part.start().incarnation,
         event: part.event_no() + 1,
