@@ -76,13 +76,16 @@ impl Matches {
     }
 
     /// Moves up to so many matches to a node of the region in which they belong. Returns how many moved.
-    pub async fn send_home(self: &Arc<Self>, to: &NodeName, count: usize) -> u64 {
+    ///
+    /// # Errors
+    /// Why one of them stays, if none has moved.
+    pub async fn send_home(self: &Arc<Self>, to: &NodeName, count: usize) -> Result<u64, Refusal> {
         let region = self.member.region_of(to);
         let mut chosen = region
             .and_then(|region| self.abroad().remove(&region))
             .unwrap_or_default();
         chosen.truncate(count);
-        self.move_all(chosen, to).await.unwrap_or_default()
+        self.move_all(chosen, to).await
     }
 
     async fn move_all(self: &Arc<Self>, chosen: Vec<MatchId>, to: &NodeName) -> Result<u64, Refusal> {

@@ -92,29 +92,9 @@ impl Balancer {
                 format!("the nodes are still uneven: {failure}"),
             ));
         }
-        let abroad = |survey: &Survey| {
-            survey
-                .values()
-                .flat_map(|held| &held.abroad)
-                .map(|(_, count)| count)
-                .sum::<u64>()
-        };
-        if abroad(&survey) == 0 {
-            return Ok(done);
-        }
-        let after = self.survey(&self.settled_members()?).await?;
-        let is_homeward = |orders: &Vec<Shed>| orders.iter().any(|order| matches!(order, Shed::Abroad { .. }));
-        let stuck = round_now(&after).into_iter().find(|(_, orders)| is_homeward(orders));
-        match stuck.filter(|_| done == Rebalanced::default()) {
-            Some((node, _)) => Err(Refusal::new(
-                ErrorCode::Unavailable,
-                format!("node {node} has not moved its matches of other regions back there; its log says why"),
-            )),
-            None => Ok(Rebalanced {
-                abroad: abroad(&after),
-                ..done
-            }),
-        }
+        let abroad = survey.values().flat_map(|holdings| &holdings.abroad);
+        let abroad = abroad.map(|(_, count)| count).sum();
+        Ok(Rebalanced { abroad, ..done })
     }
 
     /// The ready members, unless one is coming or going.
@@ -214,7 +194,10 @@ impl Balancer {
                     Ok(moved) => matches += moved,
                     Err(refusal) => failure = Some(refusal),
                 },
-                Shed::Abroad { to, count } => matches += self.hub.matches().send_home(&to, count as usize).await,
+                Shed::Abroad { to, count } => match self.hub.matches().send_home(&to, count as usize).await {
+                    Ok(moved) => matches += moved,
+                    Err(refusal) => failure = Some(refusal),
+                },
                 Shed::Backups { from, to, count } => {
                     backups += self.hub.matches().shed_backups(&from, &to, count as usize)
                 }

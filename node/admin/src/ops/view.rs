@@ -96,7 +96,7 @@ pub struct Rebalanced {
     pub backups: u64,
     /// Sessions that were asked to move.
     pub sessions: u64,
-    /// Matches that still run outside the region in which they were created.
+    /// Matches that ran outside the region in which they were created when the round began.
     #[serde(default)]
     pub abroad: u64,
 }
