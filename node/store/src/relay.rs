@@ -23,6 +23,16 @@ use crate::{Store, StoreError};
 /// The encoded result of an operation. None if it cannot be read.
 pub type Serving<'a> = BoxFuture<'a, Option<Bytes>>;
 
+/// The operations after which a far node would call [`Store::note_notable_write`]. They move the position of the near node instead.
+const NOTABLE: [&str; 6] = [
+    "begin_erasure",
+    "impose",
+    "lift",
+    "revoke_family",
+    "write_audit",
+    "write_password",
+];
+
 tokio::task_local! {
     static HERE: ();
 }
@@ -60,7 +70,16 @@ impl Store {
             .iter()
             .find(|(name, _)| name.strip_suffix("_served") == Some(operation))
         {
-            Some((_, serve)) => Box::pin(here(serve(self, arguments))),
+            Some((_, serve)) => {
+                let is_notable = NOTABLE.contains(&operation);
+                Box::pin(async move {
+                    let answer = here(serve(self, arguments)).await;
+                    if is_notable {
+                        self.note_notable_write();
+                    }
+                    answer
+                })
+            }
             None => Box::pin(std::future::ready(None)),
         }
     }
@@ -123,7 +142,7 @@ served! {
     take_over_unleased_served tickets_of_served turn_jobs_served unlink_credentials_on_served use_tickets_served view_channel_served
     write_audit_served write_claim_served write_content_served write_off_served write_pin_served write_players_served
     change_mod_served change_modder_served erase_mod_rows_served join_mods_served joined_among_served put_mod_served remove_mod_versions_served
-    add_reset_code_served password_of_served reset_code_holder_served rewrite_password_served write_password_served
+    add_reset_code_served password_of_served reset_code_holder_served rewrite_mute_served rewrite_password_served write_password_served
     discard_parked_served park_matches_served
     count_sleepers_of_served note_wake_failure_served played_matches_served read_sleepers_served sleep_matches_served
     read_sleeper_state_served reincarnate_sleeper_served rouse_sleepers_of_served

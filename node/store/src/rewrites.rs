@@ -206,6 +206,7 @@ impl Store {
     }
 
     /// Writes a mute or its lifting, and returns whether it was missing.
+    #[near]
     pub async fn rewrite_mute(&self, player: PlayerId, mute: &Sanction, changed_ms: u64) -> Result<bool, StoreError> {
         let (id, reason, author) = (player.to_string(), mute.reason.as_str(), mute.author.as_str());
         self.write("sanction", async |transaction| {

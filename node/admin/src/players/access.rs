@@ -64,15 +64,18 @@ impl Players {
                     });
                 }
             }
+            let is_rewritten = is_loss || (is_in_doubt && matches!(self.store().is_whole().await, Ok(true)));
             if is_loss {
                 self.note_rewritten(retry::until_answered(|| self.accounts.rewrite(), |_| {}).await);
-                self.note_rewritten(retry::until_answered(|| self.rewrite_mutes(), |_| {}).await);
-            } else if is_in_doubt && matches!(self.store().is_whole().await, Ok(true)) {
-                self.note_rewritten(retry::until_answered(|| self.accounts.rewrite_unnoticed(), |_| {}).await);
+            } else if is_rewritten {
+                self.note_rewritten(retry::until_answered(|| self.accounts.rewrite_restrictions(), |_| {}).await);
             } else if is_in_doubt {
                 seen = None;
             }
             self.note_rewritten(self.accounts.settle_doubts().await);
+            if is_rewritten {
+                self.note_rewritten(retry::until_answered(|| self.rewrite_mutes(), |_| {}).await);
+            }
         }
     }
 

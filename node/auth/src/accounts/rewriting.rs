@@ -22,12 +22,8 @@ const STEPS_AT_ONCE: usize = 32;
 impl Accounts {
     /// Writes what the database has lost, and returns how much that was. May be repeated.
     pub async fn rewrite(&self) -> Result<u64, StoreError> {
-        // A change ends all sign-ins that it finds, so it goes before those that were made after it.
-        let mut written = self.rewrite_passwords().await?;
-        for families in self.revoked.all().chunks(ROWS_AT_ONCE) {
-            written += self.store.rewrite_revocations(families.to_vec()).await?;
-        }
-        written += self.rewrite_barred().await?;
+        // A change of a password ends all sign-ins that it finds, so it goes before those that were made after it.
+        let mut written = self.rewrite_restrictions().await?;
         let issues = Vec::from(self.recent.lock().issues.clone());
         let replaced = issues
             .iter()
@@ -40,9 +36,14 @@ impl Accounts {
         Ok(written)
     }
 
-    /// Writes the bans, erasures and changed passwords that the database lacks, although no loss is known. Returns how many there were.
-    pub async fn rewrite_unnoticed(&self) -> Result<u64, StoreError> {
-        Ok(self.rewrite_passwords().await? + self.rewrite_barred().await?)
+    /// Writes the changed passwords, sign-outs, bans and erasures that the database lacks, and returns how many there were. This is also
+    /// safe when no loss is known.
+    pub async fn rewrite_restrictions(&self) -> Result<u64, StoreError> {
+        let mut written = self.rewrite_passwords().await?;
+        for families in self.revoked.all().chunks(ROWS_AT_ONCE) {
+            written += self.store.rewrite_revocations(families.to_vec()).await?;
+        }
+        Ok(written + self.rewrite_barred().await?)
     }
 
     async fn rewrite_barred(&self) -> Result<u64, StoreError> {

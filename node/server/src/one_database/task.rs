@@ -34,7 +34,8 @@ pub(crate) struct Admission {
     /// The last life of each name. One that was admitted stays so, whatever a failover loses.
     verdicts: Mutex<BTreeMap<NodeName, (u64, Verdict)>>,
     /// The lives that have started while this node could not write, and were admitted in doubt, until they prove to use its database.
-    unproven: Mutex<BTreeMap<NodeName, u64>>,
+    /// A later life of the same name proves nothing about them.
+    unproven: Mutex<BTreeSet<NodeLife>>,
     undecided: Mutex<BTreeSet<NodeId>>,
     has_undecided: Notify,
     members: OnceLock<watch::Receiver<Arc<Members>>>,
@@ -84,7 +85,7 @@ impl Admission {
         let is_news = self.note(&life, verdict);
         match verdict {
             Verdict::Admit => {
-                self.unproven.lock().remove(&life.name);
+                self.unproven.lock().remove(&life);
                 Ok(())
             }
             Verdict::Undecided => {
@@ -93,7 +94,11 @@ impl Admission {
                     .position()
                     .is_some_and(|own| own.written_at_ms < life.generation)
                 {
-                    self.unproven.lock().insert(life.name, life.generation);
+                    let mut unproven = self.unproven.lock();
+                    unproven.insert(life);
+                    if unproven.len() > VERDICTS_MAX {
+                        unproven.pop_first();
+                    }
                 }
                 self.undecided.lock().insert(peer.node);
                 self.has_undecided.notify_one();
@@ -118,7 +123,7 @@ impl Admission {
     }
 
     pub(crate) fn is_unproven(&self, life: &NodeLife) -> bool {
-        self.unproven.lock().get(&life.name) == Some(&life.generation)
+        self.unproven.lock().contains(life)
     }
 
     /// The running node whose data directory this one's is a copy of, database and all. It counts only if that node refuses this one.
@@ -164,7 +169,6 @@ impl Admission {
         let mut verdicts = self.verdicts.lock();
         if verdicts.len() >= VERDICTS_MAX {
             verdicts.clear();
-            self.unproven.lock().clear();
         }
         verdicts.insert(life.name.clone(), (life.generation, verdict)) != Some((life.generation, verdict))
     }
