@@ -79,6 +79,12 @@ export const BOUNDS = {
     per: each("files", { "version of a mod": 1, modder: 1 }, 4 * MIB),
     most: { bytes: 2 * GIB },
   },
+  "folder published": {
+    page: "operating.md",
+    says: "until ten minutes after their last use",
+    per: each("files", { deploy: 2, "version of a mod": 1, modder: 1 }, 4 * MIB),
+    forMinutes: 20,
+  },
   "folder rookery.db": { page: "operating.md", says: "as large as its tables have ever been", per: { bytes: { deploy: 8 * MIB } } },
   "folder rookery.db-wal": {
     page: "operating.md",
