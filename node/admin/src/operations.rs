@@ -381,11 +381,12 @@ impl Operations for Operator {
             nodes,
             resting,
             unresumed: self.parts.matches.unresumed(),
-            not_upgraded,
-            offline_worlds,
+            without_store: silent.is_none() || not_upgraded.is_none() || offline_worlds.is_none(),
+            not_upgraded: not_upgraded.unwrap_or_default(),
+            offline_worlds: offline_worlds.unwrap_or_default(),
             unanswered,
             local,
-            silent,
+            silent: silent.unwrap_or_default(),
             release: self.deployer.as_ref().and_then(|deployer| deployer.releases().active()),
             certificates: self
                 .certificates

@@ -39,6 +39,11 @@ impl Status {
             Err(OpsError::Refused(refusal)) => Err(refusal),
             Err(error) => return Err(error.into()),
         };
+        if cluster.without_store {
+            eprintln!(
+                "warning: no answer from the database: silent nodes, missed upgrades and offline worlds may be missing"
+            );
+        }
         if self.ops.json {
             let mut both = json!(cluster);
             match queues {

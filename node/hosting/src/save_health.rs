@@ -12,6 +12,25 @@ use crate::matches::Matches;
 const MODULES_MAX: usize = 16;
 
 impl Matches {
+    /// The parked matches that this node could not resume. Every node tries all that stay parked for some seconds.
+    pub fn unresumed(&self) -> Vec<AffectedMatches> {
+        self.unresumed.by_cause()
+    }
+
+    /// Why this node could not resume a parked match, if it has tried.
+    pub fn why_unresumed(&self, id: rookery_protocol::MatchId) -> Option<String> {
+        self.unresumed.why(id)
+    }
+
+    /// The matches that this node has taken over, and could not restore at the last try.
+    pub fn unrestored(&self) -> Vec<AffectedMatches> {
+        let mut all = self.unrestored.by_cause();
+        for matches in &mut all {
+            matches.why.insert_str(0, "not restored after a take-over: ");
+        }
+        all
+    }
+
     /// The matches whose recent events the store lacks, by module.
     pub fn unsaved(&self) -> Vec<AffectedMatches> {
         self.affected(|health| health.unsaved.as_ref())

@@ -10,8 +10,6 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::AffectedMatches;
 use rookery_store::MatchRow;
 
-use crate::matches::Matches;
-
 /// The different causes that are reported.
 const CAUSES_MAX: usize = 16;
 
@@ -40,7 +38,11 @@ impl Stuck {
         self.0.lock().len()
     }
 
-    fn by_cause(&self) -> Vec<AffectedMatches> {
+    pub(crate) fn why(&self, id: MatchId) -> Option<String> {
+        self.0.lock().get(&id).map(|(_, why)| why.clone())
+    }
+
+    pub(crate) fn by_cause(&self) -> Vec<AffectedMatches> {
         let mut all: Vec<AffectedMatches> = Vec::new();
         for (id, (module, why)) in &*self.0.lock() {
             match all.iter().position(|like| like.module == *module && like.why == *why) {
@@ -53,27 +55,6 @@ impl Stuck {
                 }),
                 None => {}
             }
-        }
-        all
-    }
-}
-
-impl Matches {
-    /// The parked matches that this node could not resume. Every node tries all that stay parked for some seconds.
-    pub fn unresumed(&self) -> Vec<AffectedMatches> {
-        self.unresumed.by_cause()
-    }
-
-    /// Why this node could not resume a parked match, if it has tried.
-    pub fn why_unresumed(&self, id: MatchId) -> Option<String> {
-        self.unresumed.0.lock().get(&id).map(|(_, why)| why.clone())
-    }
-
-    /// The matches that this node has taken over, and could not restore at the last try.
-    pub fn unrestored(&self) -> Vec<AffectedMatches> {
-        let mut all = self.unrestored.by_cause();
-        for matches in &mut all {
-            matches.why.insert_str(0, "not restored after a take-over: ");
         }
         all
     }

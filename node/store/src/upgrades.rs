@@ -10,7 +10,7 @@ use super::matches::{MatchRow, columns, match_row};
 use super::sql::{Row, Sql, Transaction, args};
 use super::{Store, StoreError};
 
-/// The live matches of a module that have another version, and will not get the ordered one by waking.
+/// The live matches of a module that have another version, and do not get the ordered one by waking, now or later.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct LeftBehind {
     pub count: u64,
@@ -45,6 +45,7 @@ const LEFT: Sql = Sql::both(concat!(
      from matches m left join sleepers s on s.match_id = m.id
      where m.ended_at is null and m.module || '' = $1 and m.digest <> $2 and (s.match_id is null or s.trouble is not null
          or m.digest not in (select digest from modules) or s.slept_at > (select ordered_at from sleeper_upgrades where module = $1))
+         and (m.owner_generation = 0 or '@' || m.id not in (select module from sleeper_upgrades where digest = $2))
      order by m.owner_generation desc, m.id limit $3"
 ));
 

@@ -230,7 +230,9 @@ async fn an_upgrade_reaches_those_that_slept_when_it_was_ordered_until_a_rollbac
     let owed = store.owed_upgrades(0).await.unwrap();
     assert!(owed.len() == 1 && (owed[0].id, owed[0].to, owed[0].is_ordered) == (before, new.digest, true));
     assert!(store.missed_upgrades().await.unwrap().is_empty());
+    assert_eq!(store.left_behind("duel", new.digest, 9).await.unwrap().count, 1);
     store.settle_upgrade(before).await.unwrap();
+    assert_eq!(store.left_behind("duel", new.digest, 9).await.unwrap().count, 2);
     assert_eq!(store.missed_upgrades().await.unwrap()[0].example, before);
     store.sleep_matches(&[sleep_of(&woken)], None).await.unwrap();
     store.order_sleeper_upgrade("duel", new.digest, false).await.unwrap();

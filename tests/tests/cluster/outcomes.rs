@@ -254,3 +254,18 @@ async fn a_rollback_passes_a_key_for_a_removed_module_and_otherwise_names_cures_
     ends_with(&cluster, "deploy --rollback", 0, &[]).await;
     assert_eq!(active().await, 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_status_that_lacks_the_databases_part_says_so_and_no_command_takes_it_for_empty() {
+    let cluster = TestCluster::start(1).await;
+    let mut database = SqlConnection::open(cluster.store_url()).await;
+    database.run("alter table sleeper_upgrades rename to elsewhere").await;
+    ends_with(&cluster, "status", 0, &["no answer from the database"]).await;
+    ends_with(
+        &cluster,
+        "node forget --silent",
+        1,
+        &["not known which nodes are silent"],
+    )
+    .await;
+}

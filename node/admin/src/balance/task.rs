@@ -92,6 +92,11 @@ impl Balancer {
                 format!("the nodes are still uneven: {failure}"),
             ));
         }
+        if let Some(region) = region_without_room(&survey).filter(|_| done == Rebalanced::default()) {
+            let message =
+                format!("matches stay outside their region {region}, whose nodes have no room; add one there");
+            return Err(Refusal::new(ErrorCode::Unavailable, message));
+        }
         let abroad = survey.values().flat_map(|holdings| &holdings.abroad);
         let abroad = abroad.map(|(_, count)| count).sum();
         Ok(Rebalanced { abroad, ..done })
@@ -241,6 +246,18 @@ impl Balancer {
             .inc_by(sessions.len() as u64);
         sessions.len() as u64
     }
+}
+
+/// A region to which matches should return, and all of whose nodes are full. One without any node may have been given up.
+fn region_without_room(survey: &Survey) -> Option<&String> {
+    let homes = survey.values().flat_map(|holdings| &holdings.abroad);
+    homes.map(|(region, _)| region).find(|region| {
+        let mut nodes = survey
+            .values()
+            .filter(|node| node.region.as_ref() == Some(*region))
+            .peekable();
+        nodes.peek().is_some() && nodes.all(|node| !node.has_room)
+    })
 }
 
 fn not_now(why: String) -> Refusal {

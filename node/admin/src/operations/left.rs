@@ -19,9 +19,9 @@ const LEFT_MAX: u32 = 1_000;
 const KEPT_FROM_SLEEPERS: i64 = 1_000;
 const KEPT_FOR_TIMES: u32 = 50;
 
-/// The last count of missed upgrades, and until when it is used.
+/// The last count of missed upgrades unless that has failed, and until when it is used.
 #[derive(Default)]
-pub(super) struct MissedCount(parking_lot::Mutex<(Vec<MissedUpgrade>, Option<Instant>)>);
+pub(super) struct MissedCount(parking_lot::Mutex<(Option<Vec<MissedUpgrade>>, Option<Instant>)>);
 
 impl Operator {
     /// The answer to an order that has found so many sleepers of another version.
@@ -48,7 +48,7 @@ impl Operator {
         });
         Ok(UpgradingSleeping {
             matches: asleep.saturating_sub(left.sleeping),
-            behind: left.count,
+            behind: Some(left.count),
             left: named.collect(),
         })
     }
@@ -77,20 +77,21 @@ impl Operator {
         }
     }
 
-    /// The matches that have missed an upgrade. The last count stands in while the store does not answer.
-    pub(super) async fn not_upgraded(&self) -> Vec<AffectedMatches> {
+    /// The matches that have missed an upgrade. None if the store does not say in time.
+    pub(super) async fn not_upgraded(&self) -> Option<Vec<AffectedMatches>> {
+        if self.parts.member.impairment().is_some() {
+            return None;
+        }
         let (began, kept_until) = (Instant::now(), self.missed.0.lock().1);
-        if kept_until.is_none_or(|until| until <= began) && self.parts.member.impairment().is_none() {
+        if kept_until.is_none_or(|until| until <= began) {
             // Consoles ask every two seconds, and the count reads every sleeper of an older version.
             let counted = tokio::time::timeout(2 * VIEW_TIMEOUT, self.parts.context.store().missed_upgrades()).await;
             let (mut kept, took) = (self.missed.0.lock(), began.elapsed());
             let is_costly = self.parts.context.metrics().matches_sleeping.get() >= KEPT_FROM_SLEEPERS;
             kept.1 = is_costly.then(|| began + took * KEPT_FOR_TIMES);
-            if let Ok(Ok(missed)) = counted {
-                kept.0 = missed;
-            }
+            kept.0 = counted.ok().and_then(Result::ok);
         }
-        let missed = self.missed.0.lock().0.clone();
+        let missed = self.missed.0.lock().0.clone()?;
         let affected = |MissedUpgrade { module, count, example }| AffectedMatches {
             why: format!(
                 "the upgrade has failed or has not come yet; `rookery match show` says why, and `rookery match upgrade --all --module {module}` tries again"
@@ -99,6 +100,6 @@ impl Operator {
             count,
             example,
         };
-        missed.into_iter().map(affected).collect()
+        Some(missed.into_iter().map(affected).collect())
     }
 }

@@ -16,26 +16,25 @@ use super::{Operator, OperatorParts, VIEW_TIMEOUT};
 use crate::ops::view::{MatchView, SilentView, WorldView};
 
 impl Operator {
-    /// Nothing if the store does not say in time: the rest of a view is needed most when it is away.
-    async fn silent(&self) -> Silent {
+    /// None if the store does not say in time: the rest of a view is needed most when it is away.
+    async fn silent(&self) -> Option<Silent> {
         if self.parts.member.impairment().is_some() {
-            return Silent::default();
+            return None;
         }
         let silent = tokio::time::timeout(VIEW_TIMEOUT, self.parts.member.silent()).await;
-        silent.ok().and_then(Result::ok).unwrap_or_default()
+        silent.ok()?.ok()
     }
 
-    pub(super) async fn silent_nodes(&self) -> Vec<SilentView> {
-        let nodes = self.silent().await.nodes.into_iter();
-        nodes
-            .map(|node| SilentView {
-                name: node.life.name.to_string(),
-                generation: node.life.generation,
-                silent_ms: node.silent_ms,
-                stranded: node.stranded,
-                left_ms: node.left_ms,
-            })
-            .collect()
+    pub(super) async fn silent_nodes(&self) -> Option<Vec<SilentView>> {
+        let nodes = self.silent().await?.nodes.into_iter();
+        let views = nodes.map(|node| SilentView {
+            name: node.life.name.to_string(),
+            generation: node.life.generation,
+            silent_ms: node.silent_ms,
+            stranded: node.stranded,
+            left_ms: node.left_ms,
+        });
+        Some(views.collect())
     }
 
     /// The matches after this id of the nodes that did not answer, are dead or have stranded some, as their rows describe them. There are
@@ -51,7 +50,7 @@ impl Operator {
             member.state == MemberState::Dead || unanswered.iter().any(|name| name == member.peer.node.as_str())
         });
         let mut owners = BTreeSet::from_iter(mute.filter_map(|member| life_of(&member.peer)));
-        owners.extend(self.silent().await.stranded.into_iter().map(|pair| pair.owner));
+        owners.extend(self.silent().await?.stranded.into_iter().map(|pair| pair.owner));
         let reading = async {
             let mut views = Vec::new();
             for owner in &owners {
@@ -67,7 +66,7 @@ impl Operator {
     }
 
     /// The worlds that are not online; none if that is not known in time.
-    pub(super) async fn offline_worlds(&self) -> Vec<WorldView> {
+    pub(super) async fn offline_worlds(&self) -> Option<Vec<WorldView>> {
         let OperatorParts {
             context,
             member,
@@ -75,15 +74,18 @@ impl Operator {
             ..
         } = &self.parts;
         let has_worlds = context.check_service(Service::Worlds).is_ok() && !context.game_settings().worlds.is_empty();
-        if !has_worlds || member.impairment().is_some() {
-            return Vec::new();
+        if !has_worlds {
+            return Some(Vec::new());
+        }
+        if member.impairment().is_some() {
+            return None;
         }
         // The view itself waits a second for an owner that does not answer.
         let view = tokio::time::timeout(2 * VIEW_TIMEOUT, services.worlds.view()).await;
-        let mut worlds = view.ok().and_then(Result::ok).unwrap_or_default().worlds;
+        let mut worlds = view.ok()?.ok()?.worlds;
         worlds.retain(|world| !world.online);
         worlds.iter_mut().for_each(|world| world.zones.clear());
-        worlds
+        Some(worlds)
     }
 
     /// Declares a node dead that will not return, so that nobody waits for its leases to expire.

@@ -134,6 +134,7 @@ impl Operations for Node {
             unresumed: Vec::new(),
             not_upgraded: Vec::new(),
             offline_worlds: Vec::new(),
+            without_store: false,
             unanswered: Vec::new(),
             silent: Vec::new(),
             certificates: Vec::new(),

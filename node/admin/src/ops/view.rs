@@ -38,6 +38,9 @@ pub struct ClusterView {
     /// The worlds that are not online, without their zones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub offline_worlds: Vec<WorldView>,
+    /// The database did not answer in time, so `silent`, `not_upgraded` and `offline_worlds` may lack entries.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub without_store: bool,
     /// The nodes that did not answer. `sessions` and `players` lack theirs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unanswered: Vec<String>,
@@ -393,8 +396,9 @@ pub struct UpgradingSleeping {
     /// How many of them have another version, and get this one when they wake.
     pub matches: u64,
     /// How many other live matches of the module have another version, by the database's rows. An upgrade is done when this is 0.
+    /// An older node leaves it out.
     #[serde(default)]
-    pub behind: u64,
+    pub behind: Option<u64>,
     /// The first 1,000 of those.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left: Vec<LeftMatch>,

@@ -152,7 +152,7 @@ function progress(current, others) {
     error !== undefined && callout("bad", explain(error)),
     [...failed].map(([id, why]) => callout("bad", matchLink(id), `: ${why}`)),
     phase === "stopped" &&
-      rollout.unreached.map(({ match, why }) => callout("bad", matchLink(match), `: ${why ?? "it was not reached; roll out again"}`)),
+      rollout.unreached.map(({ match, why }) => callout("bad", matchLink(match), ": ", why ?? "not reached. Upgrade it on its page.")),
     [...rollout.warnings].map(([warning, id]) => callout("warn", matchLink(id), `: ${warning}`)),
     phase === "stopped" && failed.size > 0 && empty("Publish a mended version or roll back, and then roll out again."),
   );

@@ -29,6 +29,10 @@ impl Forget {
             Some(name) => vec![name],
             None => {
                 let cluster: ClusterView = client.get("/v1/cluster")?;
+                anyhow::ensure!(
+                    !cluster.without_store || !cluster.silent.is_empty(),
+                    "no answer from the database, so it is not known which nodes are silent; try again"
+                );
                 cluster.silent.into_iter().map(|node| node.name).collect()
             }
         };
