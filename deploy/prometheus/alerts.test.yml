@@ -181,8 +181,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warn, job: rookery}
             exp_annotations:
-              summary: "a stop did not park 2 matches"
-              action: "The log of that stop names them, and its exit code was 74 if any is lost. Raise drain.deadline, and stop no node while the database is away."
+              summary: "a stop has lost 2 matches or their last events"
+              action: "The log of that stop names them and the cause. Raise drain.deadline, and stop no node while the database is away."
       - eval_time: 2m
         alertname: RookeryParkedMatchesExpired
         exp_alerts:

@@ -211,8 +211,8 @@ groups:
         labels:
           severity: warn
         annotations:
-          summary: "a stop did not park {{ $value | humanize }} matches"
-          action: "The log of that stop names them, and its exit code was 74 if any is lost. Raise drain.deadline, and stop no node while the database is away."
+          summary: "a stop has lost {{ $value | humanize }} matches or their last events"
+          action: "The log of that stop names them and the cause. Raise drain.deadline, and stop no node while the database is away."
       - alert: RookeryParkedMatchesExpired
         expr: |
           sum by (job) (

@@ -4,6 +4,7 @@
 //! Invariant: a match that the node still holds counts as lost unless its row, its save or its backup shows that it is safe.
 
 mod rule;
+pub(crate) mod shortfall;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -135,6 +136,9 @@ impl Tally {
         for (loss, id) in each.take(LOGGED_MAX) {
             tracing::error!(target = %id, how = loss.as_str(), "the stop loses a match");
         }
+        if let count @ 1.. = lost.values().map(|ids| ids.len() as u64).sum::<u64>() {
+            shortfall::note(&matches.context, count);
+        }
         let cause = match (notes.is_finished, &rows) {
             (false, _) => Cause::CutShort,
             (true, None) => Cause::StoreAway,
@@ -193,11 +197,15 @@ impl Tally {
         }
     }
 
-    /// Whether this node is the backup of a match whose owner does not answer.
+    /// Whether this node is the backup of a match whose owner does not answer, or has started again.
     fn has_only_copy(&self, row: &MatchRow) -> bool {
-        let owner = self.matches.member.find(&row.configuration.owner.name);
+        let life = &row.configuration.owner;
+        let owner = self.matches.member.find(&life.name);
         row.configuration.backup.as_ref() == Some(self.matches.context.local())
-            && owner.is_some_and(|owner| matches!(owner.state, MemberState::Suspect | MemberState::Dead))
+            && owner.is_some_and(|owner| {
+                owner.peer.generation > life.generation
+                    || matches!(owner.state, MemberState::Suspect | MemberState::Dead)
+            })
     }
 
     fn is_ready(&self, backup: Option<&NodeLife>) -> bool {

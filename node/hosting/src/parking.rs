@@ -15,7 +15,6 @@ mod packed;
 mod queue;
 mod resume;
 mod seats;
-mod shortfall;
 mod sleep;
 mod stop;
 mod stranded;

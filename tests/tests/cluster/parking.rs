@@ -196,13 +196,7 @@ async fn a_match_that_does_not_fit_or_waits_too_long_gets_its_last_call_unless_i
             f64::from(reason == "parked_too_long"),
         )
         .await;
-        metric_becomes(
-            &cluster,
-            0,
-            &parkings("not_parked"),
-            2.0 * f64::from(reason == "not_parked"),
-        )
-        .await;
+        metric_becomes(&cluster, 0, &parkings("not_parked"), f64::from(reason == "not_parked")).await;
     }
 }
 

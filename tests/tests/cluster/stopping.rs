@@ -4,7 +4,7 @@ use std::process::Output;
 use std::time::Duration;
 
 use rookery_test_guest::tape;
-use rookery_tests::harness::placed::{create_on, pair, seated};
+use rookery_tests::harness::placed::{create_on, metric_becomes, pair, seated};
 use rookery_tests::harness::{Builder, NodeSpec, PATIENCE, SqlConnection, TestCluster, eventually, ledger};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
@@ -102,6 +102,8 @@ async fn a_later_signal_ends_the_node_and_its_exit_code_says_whether_matches_are
             "{line}"
         );
         cluster.restart(1).await;
+        let counted = "rookery_match_parkings_total{outcome=\"not_parked\"}";
+        metric_becomes(&cluster, 1, counted, f64::from(code == LOST)).await;
         let done = command.await.unwrap();
         assert_eq!(done.status.code(), Some(1), "{done:?}");
     }

@@ -26,7 +26,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::image::ParkedMatch;
 use super::queue::{BATCHES_MAX, Queue, Taker};
-use super::shortfall;
+use crate::losses::shortfall;
 use crate::matches::Matches;
 use crate::modules::Purpose;
 

@@ -22,8 +22,8 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use super::image;
 use super::queue::{BATCHES_MAX, is_full};
-use super::{image, shortfall};
 use crate::losses::Tally;
 use crate::matches::Matches;
 use crate::moving::ready_life;
@@ -138,7 +138,6 @@ impl Stop {
                 unanswered,
                 "not all matches were parked (drain.deadline): those that are left go on from a backup or a save, or are lost"
             );
-            shortfall::note(&matches.context, (ended + left) as u64);
         } else if self.parked > 0 {
             tracing::info!(matches = self.parked, "matches are parked");
         }

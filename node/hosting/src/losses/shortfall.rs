@@ -1,4 +1,4 @@
-//! Carries the number of matches that were not parked to the node's next life. Nobody reads the metrics of a node in its last second.
+//! Carries the number of matches that a stop has lost to the node's next life. Nobody reads the metrics of a node in its last second.
 
 use std::path::PathBuf;
 
@@ -12,7 +12,7 @@ pub(super) fn note(context: &NodeContext, matches: u64) {
     }
 }
 
-pub(super) fn report(context: &NodeContext) {
+pub(crate) fn report(context: &NodeContext) {
     let text = std::fs::read_to_string(path(context)).unwrap_or_default();
     if let Ok(matches) = text.parse::<u64>() {
         tracing::warn!(matches, "the last stop of this node did not park all matches");
