@@ -59,11 +59,14 @@ pub(crate) fn receipt_of(incarnation: u64, result: &[u8]) -> u64 {
 /// What became of the result with this receipt. None while it may still be written.
 pub(crate) fn settle(row: &MatchRow, receipt: u64) -> Option<Settlement> {
     let stored = receipt_of(row.incarnation, row.outcome.as_deref().unwrap_or_default());
-    let is_same = match row.outcome {
+    let is_restored = stored >> HASH_BITS > receipt >> HASH_BITS;
+    let is_same = match row.outcome.as_deref() {
+        // An erasure empties the record.
+        None => !is_restored,
+        // Any end may have such a result, also that of a match to which nobody has returned.
+        Some(b"" | b"null" | b"{}" | b"[]") if is_restored => false,
         // The hashes. A restored match that has reached the same result has paid for it.
         Some(_) => stored as u32 == receipt as u32,
-        // An erasure empties the record.
-        None => stored >> HASH_BITS <= receipt >> HASH_BITS,
     };
     match row.status {
         MatchStatus::Starting | MatchStatus::Running => None,
@@ -103,6 +106,11 @@ mod tests {
             (row(2, Ended, None), Some(Lost)),
         ] {
             assert_eq!(settle(&row, receipt_of(1, b"won")), expected, "{row:?}");
+        }
+        for blank in ["", "{}"] {
+            let receipt = receipt_of(1, blank.as_bytes());
+            assert_eq!(settle(&row(1, Ended, Some(blank)), receipt), Some(Written));
+            assert_eq!(settle(&row(2, Ended, Some(blank)), receipt), Some(Lost));
         }
         assert!(receipt_of(u64::MAX, b"won") < 1 << 53);
     }

@@ -81,7 +81,9 @@ impl Players {
 
     /// Returns when the other nodes would notice the loss of this node's last write. They remember the asker's position, and answer nothing.
     pub(super) async fn tell_position(&self) {
-        let Some(position) = self.store().position() else { return };
+        let Some(position) = self.store().position() else {
+            return;
+        };
         let request = PeerRequest::Position {
             of: self.context.local().clone(),
             asker: Box::new(position),
