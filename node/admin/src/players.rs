@@ -109,6 +109,7 @@ impl Players {
             SanctionKind::Mute => {
                 self.context.metrics().mutes.inc();
                 self.remember_mute(player, sanction.clone(), changed_ms);
+                self.tell_position().await;
             }
         }
         Ok((changed_ms, unanswered))
@@ -181,10 +182,9 @@ impl Players {
             changed_ms,
             access,
         };
-        self.store().note_notable_write();
-        self.ask_all(PeerRequest::Access(change), CONFIRMED_WITHIN)
-            .await
-            .unanswered
+        let asking = self.ask_all(PeerRequest::Access(change), CONFIRMED_WITHIN);
+        let (answers, ()) = tokio::join!(asking, self.tell_position());
+        answers.unanswered
     }
 
     /// Asks all nodes, this one first, and returns the sessions that they name.
