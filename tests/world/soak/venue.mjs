@@ -23,6 +23,9 @@ const SETTINGS = {
   "ops.audit_for": "30s",
   "releases.keep": "2",
   "releases.keep_for": "1s",
+  // Other work on the machine starves the compiler of mods, whose limits count the time of day.
+  "mods.compile_timeout": "280s",
+  "mods.quotas.compile_time": "1h",
 };
 
 /** Each node compiles the engine of scripts for itself. */
