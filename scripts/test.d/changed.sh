@@ -51,7 +51,7 @@ select_changed() {
             migrations/*) changed+=(rookery-database) ;;
             rules/*) steps+=(guests) ;;&
             node/assets/*) changed+=(rookery-admin rookery-tools) ;;
-            clients/typescript/*) steps+=(client probes lives realm) changed+=(rookery-tools) ;;
+            clients/typescript/*) steps+=(client probes lives realm operator) changed+=(rookery-tools) ;;
             clients/rust/*) steps+=(probes) ;;&
             tests/clients/*) steps+=(scripts probes csharp godot) ;;
             clients/csharp/*) steps+=(csharp) ;;
@@ -67,17 +67,20 @@ select_changed() {
             typescript/load/* | typescript/templates/* | typescript/view/* | typescript/vite/*) steps+=(scripts types) changed+=(rookery-tools) ;;
             typescript/compiler/*) changed+=(rookery-compiler) ;;
             typescript/*) steps+=(scripts) changed+=(rookery-script) ;;
+            deploy/prometheus/*) steps+=(operator) ;;&
             deploy/kubernetes/*) steps+=(kubernetes) ;;&
             deploy/packages/* | tests/packages/online*) steps+=(online) ;;&
             scripts/checks/kubernetes | scripts/checks/online) steps+=(shell "${file##*/}") ;;
             deploy/* | tests/packages/*) steps+=(scripts packages) changed+=(rookery-tests) ;;
             tests/networks/* | scripts/checks/networks) steps+=(shell scripts networks) ;;
-            tests/rig/*) steps+=(scripts networks client probes csharp godot browser packages manual upgrade slow world lives realm toolchains) changed+=(rookery-tests) ;;
-            tests/launch/*) steps+=(scripts upgrade slow earlier world lives realm) changed+=(rookery-tests) ;;
-            tests/world/lives/line.mjs) steps+=(realm) ;;&
+            tests/rig/*) steps+=(scripts networks client probes csharp godot browser packages manual upgrade slow world lives realm operator toolchains) changed+=(rookery-tests) ;;
+            tests/launch/*) steps+=(scripts upgrade slow earlier world lives realm operator) changed+=(rookery-tests) ;;
+            tests/world/lives/line.mjs) steps+=(realm operator) ;;&
             tests/world/lives*) steps+=(scripts lives) ;;
-            tests/world/realm* | tests/world/soak*) steps+=(scripts realm) ;;
-            tests/world/* | scripts/tools/world) steps+=(shell scripts world lives realm) ;;
+            tests/world/realm*) steps+=(scripts realm operator) ;;
+            tests/world/soak*) steps+=(scripts realm) ;;
+            tests/world/operator*) steps+=(scripts operator) ;;
+            tests/world/* | scripts/tools/world) steps+=(shell scripts world lives realm operator) ;;
             tests/browser/*) steps+=(browser csharp godot) ;;
             fuzz/libfuzzer/* | scripts/fuzz) steps+=(fmt shell fuzz) ;;
             scripts/dist*) steps+=(shell scripts) ;;

@@ -44,7 +44,7 @@ list_tests() {
 has_queue() { asked "${queued[@]}" && [ -e "$bin/packages.json" ]; }
 
 build_server() {
-    if [ -n "${ROOKERY_BIN:-}" ] && [[ ${steps[*]} =~ ^(csharp|godot|manual|world|lives|realm|online|networks)$ ]]; then
+    if [ -n "${ROOKERY_BIN:-}" ] && [[ ${steps[*]} =~ ^(csharp|godot|manual|world|lives|realm|operator|online|networks)$ ]]; then
         [ "$ROOKERY_BIN" -ef "$bin/rookery" ] || cp --remove-destination "$ROOKERY_BIN" "$bin/rookery" || return
     elif asked promises cluster measured slow upgrade earlier rebuilt guests types packages networks toolchains bench portable "${playing[@]}"; then
         echo 'building the server'

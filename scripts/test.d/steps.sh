@@ -187,6 +187,17 @@ step_realm() {
     fi
 }
 
+# An operator deploys, stops and restores while things fail. Exit codes, `status` and the alerts must tell the truth.
+step_operator() {
+    local given=(--binary "$bin/rookery" --logs "$logs/operator")
+    counted node --test tests/world/operator/*.test.mjs || return
+    if short_without 'operator: freezes, rollbacks, matches that cannot resume, and acts that overlap'; then
+        counted scripts/chaos operator --seed 1 --short "${given[@]}"
+    else
+        counted scripts/chaos operator --seeds 1..2 --jobs 4 "${given[@]}"
+    fi
+}
+
 # The same match in Rust, C, AssemblyScript, JavaScript and Python.
 step_languages() { counted scripts/languages; }
 

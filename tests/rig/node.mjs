@@ -142,6 +142,11 @@ export class Node {
     return this.#end("SIGTERM");
   }
 
+  /** Ends the node with SIGINT, as Ctrl-C does, and returns its exit code. */
+  interrupt() {
+    return this.#end("SIGINT");
+  }
+
   /** Sends SIGKILL at once, and resolves when the process is gone. */
   async kill() {
     await this.#end("SIGKILL");

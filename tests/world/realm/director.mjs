@@ -80,7 +80,7 @@ export class Director {
       const victims = who === "one" ? [random.pick(nodes)] : nodes;
       const [awayMs, downMs] = [random.between(...AWAY_MS), random.between(...DOWN_MS)];
       this.#tell(`${how} ${who === "one" ? victims[0].name : who}`);
-      if (who === "database") await this.store.away(awayMs, how === "silence");
+      if (who === "database") await this.store.away(() => sleep(awayMs), how === "silence");
       else if (how === "freeze") await this.#freeze(victims, awayMs);
       else {
         await Promise.all(victims.map((node) => (how === "kill" ? node.kill() : node.drain())));

@@ -7,18 +7,25 @@ import { promisify } from "node:util";
 import { onHost } from "../../rig/addresses.mjs";
 import { Cluster } from "../../rig/cluster.mjs";
 import { adopt, SHARED_CODE } from "../../rig/node.mjs";
-import { inTime, sleep, until } from "../../rig/waiting.mjs";
+import { inTime, until } from "../../rig/waiting.mjs";
 import { Postgres, storeUrl } from "../rig/postgres.mjs";
 
+/** @import { Settings } from "../../rig/node.mjs" */
 /** @import { Site } from "../rig/site.mjs" */
-/** @typedef {{ url: string, rows(query: string): Promise<any[]>, text(column: string): string, away(ms: number, isSilent: boolean): Promise<void> }} Store */
+/**
+ * @typedef {object} Store
+ * @property {string} url
+ * @property {(query: string) => Promise<any[]>} rows
+ * @property {(column: string) => string} text
+ * @property {(meanwhile: () => Promise<unknown>, isSilent: boolean) => Promise<void>} away
+ */
 
 export const SETUPS = ["sqlite", "postgres"];
 
 const START_MS = 120_000;
 
 /** @type {(site: Site) => Store} */
-function sqlite({ dir }) {
+export function sqlite({ dir }) {
   const file = join(dir, "rookery.db");
   const words = ["-bail", "-cmd", ".timeout 10000", file];
   return {
@@ -26,12 +33,12 @@ function sqlite({ dir }) {
     rows: async (query) =>
       JSON.parse((await promisify(execFile)("sqlite3", ["-json", ...words, query], { maxBuffer: 2 ** 28 })).stdout || "[]"),
     text: (column) => `cast(${column} as text)`,
-    async away(ms) {
+    async away(meanwhile) {
       const locker = spawn("sqlite3", words, { stdio: ["pipe", "pipe", "inherit"] });
       const ended = once(adopt(locker), "exit");
       locker.stdin.write("begin exclusive; select 'locked';\n");
       await inTime(15_000, once(locker.stdout, "data"));
-      await sleep(ms);
+      await meanwhile();
       locker.stdin.end();
       await ended;
     },
@@ -47,10 +54,10 @@ export async function postgres(site, settings) {
     url: storeUrl(server),
     rows: (query) => server.rows(query),
     text: (column) => `convert_from(${column}, 'utf8')`,
-    async away(ms, isSilent) {
+    async away(meanwhile, isSilent) {
       if (isSilent) server.signal("SIGSTOP");
       else await allow(false).then(() => server.disconnect());
-      await sleep(ms);
+      await meanwhile();
       if (isSilent) server.signal("SIGCONT");
       else await allow(true);
     },
@@ -63,11 +70,11 @@ export async function openStore(site, setup) {
 }
 
 /**
- * Starts the nodes, and waits until the world is online.
+ * Starts the nodes, and waits until the world is online. `own` has the settings of each node alone.
  * @param {Site} site
- * @param {{ binary: string, game: import("./game.mjs").Game, store: Store, size: number, settings?: Record<string, string> }} given
+ * @param {{ binary: string, game: import("./game.mjs").Game, store: { url: string }, size: number, settings?: Settings, own?: Settings[] }} given
  */
-export async function openCluster(site, { binary, game, store, size, settings }) {
+export async function openCluster(site, { binary, game, store, size, settings, own = [] }) {
   const { dir, logs } = site;
   const compiled = { engines: SHARED_CODE.engines, modules: game.compiled };
   // All players come from one address.
@@ -76,6 +83,7 @@ export async function openCluster(site, { binary, game, store, size, settings })
   const cluster = new Cluster({ dir, logs, binary, compiled, config: game.config, startMs: START_MS, settings: all }, addresses);
   // A node with seeds waits for peers at each start.
   if (size === 1) delete cluster.settings["cluster.seeds"];
+  for (const [at, node] of cluster.nodes.entries()) Object.assign(node.settings, own[at]);
   site.onClose(() => cluster.kill());
   await cluster.start();
   for (const module of game.modules) await cluster.nodes[0].ask("PUT", "modules", module, START_MS);

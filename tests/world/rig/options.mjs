@@ -21,14 +21,14 @@ function readSeeds(text = "") {
 }
 
 /**
- * `numbers` has the default and the range of each. `parts` are the names that `--only` takes. Each of the `flags` and `folders` makes a
- * run unfit for the page. `programs` name other binaries. `check` may refuse a combination. With `--check` it only refuses wrong options,
- * before anything is built.
+ * `numbers` has the default and the range of each. `parts` are the names that `--only` takes. Each of the `flags`, `folders` and `files`
+ * makes a run unfit for the page. `programs` name other binaries. `check` may refuse a combination. With `--check` it only refuses wrong
+ * options, before anything is built.
  */
-export function readOptions({ numbers = {}, flags = [], folders = [], programs = [], parts, isSeeded, check }) {
+export function readOptions({ numbers = {}, flags = [], folders = [], programs = [], files = [], parts, isSeeded, check }) {
   const typed = (type, names) => names.map((name) => [name, { type }]);
   const texts = ["binary", "released", "logs", ...Object.keys(numbers), ...(parts ? ["only"] : []), ...(isSeeded ? ["seed", "seeds"] : [])];
-  const known = [...typed("string", [...texts, ...folders, ...programs]), ...typed("boolean", ["write", "check", ...flags])];
+  const known = [...typed("string", [...texts, ...folders, ...programs, ...files]), ...typed("boolean", ["write", "check", ...flags])];
   let given;
   try {
     given = parseArgs({ options: Object.fromEntries(known) }).values;
@@ -46,8 +46,12 @@ export function readOptions({ numbers = {}, flags = [], folders = [], programs =
     options[name] = isFolder ? resolve(given[name]) : refuse(`--${name}: ${given[name]} is no directory`);
   }
   for (const name of programs.filter((name) => name in given)) options[name] = program(name, given[name]);
+  for (const name of files.filter((name) => name in given)) {
+    const isFile = statSync(given[name], { throwIfNoEntry: false })?.isFile();
+    options[name] = isFile ? resolve(given[name]) : refuse(`--${name}: ${given[name]} is no file`);
+  }
   if (options.only?.some((part) => !parts.includes(part))) refuse(`--only takes ${parts.join(", ")}`);
-  for (const name of ["only", ...flags, ...folders]) if (given.write && given[name]) refuse(`--write does not go with --${name}`);
+  for (const name of ["only", ...flags, ...folders, ...files]) if (given.write && given[name]) refuse(`--write does not go with --${name}`);
   check?.(options);
   if (given.check) process.exit();
 
