@@ -191,7 +191,7 @@ step_realm() {
 step_operator() {
     local given=(--binary "$bin/rookery" --logs "$logs/operator")
     counted node --test tests/world/operator/*.test.mjs || return
-    if short_without 'operator: freezes, rollbacks, matches that cannot resume, and acts that overlap'; then
+    if short_without 'operator: freezes, cuts, rollbacks, matches that cannot resume, and acts that overlap'; then
         counted scripts/chaos operator --seed 1 --short "${given[@]}"
     else
         counted scripts/chaos operator --seeds 1..2 --jobs 4 "${given[@]}"

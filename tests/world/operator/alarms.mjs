@@ -7,9 +7,11 @@
 export const LAG_MS = 10_000;
 /** A scrape times out after a second. */
 const SLOW_MS = 900;
+/** A node gives an operation on PostgreSQL up after this time. */
+export const TIME_OUT_MS = 3000;
 
 const SILENCE = ["stop", "freeze", "stall"];
-const DATABASE = ["outage", "cut", "failover"];
+const DATABASE = ["outage", "cut", "failover", "time-out"];
 const ANY_TROUBLE = [...SILENCE, ...DATABASE, "restore", "wrong key"];
 
 /**
@@ -19,9 +21,9 @@ const ANY_TROUBLE = [...SILENCE, ...DATABASE, "restore", "wrong key"];
 export const CAUSES = {
   RookeryNodeDown: ["own stop", "own freeze", "own stall"],
   RookeryClusterDown: SILENCE,
-  RookeryStoreDown: ["outage", "own cut", "failover", "own freeze", "own stall"],
+  RookeryStoreDown: ["outage", "own cut", "failover", "time-out", "own freeze", "own stall"],
   RookeryNodeCannotWrite: ["own cut", "failover"],
-  RookeryStoreSlow: ["outage", "own cut", "failover", "freeze", "stall"],
+  RookeryStoreSlow: [...DATABASE, "freeze", "stall", "delay"],
   RookeryStoreWritesLost: ["failover"],
   RookeryMembersDisagree: SILENCE,
   RookeryMemberDead: SILENCE,
@@ -53,6 +55,14 @@ export function stalls({ probes, acts }, ms) {
   return probes.filter((it) => it.ms >= ms && !isHalted(it)).map(({ node, at, ms }) => ({ kind: "stall", node, from: at, to: at + ms }));
 }
 
+/** @type {(run: Run, ms: number) => Cause[]} The times at which a purchase took so long, while nothing but a deploy was done. */
+export function delays({ purchases, acts }, ms) {
+  const isHeld = (/** @type {number} */ from, /** @type {number} */ to) =>
+    acts.some((act) => !["deploy", "rollback"].includes(act.kind) && act.from <= to && act.to >= from);
+  const slow = purchases.filter(({ sentAt, at }) => at - sentAt >= ms && !isHeld(sentAt, at));
+  return slow.map(({ sentAt, at }) => ({ kind: ms >= TIME_OUT_MS ? "time-out" : "delay", from: sentAt, to: at }));
+}
+
 /** @type {(run: Run) => Cause[]} An act has effects until the players and the rows show that all is well. */
 function causes(run) {
   const { acts, aftermaths } = run;
@@ -66,7 +76,7 @@ function causes(run) {
     if (unwell.length > 0) own.push({ kind: "stuck", from, to });
     return own;
   });
-  return [...ofScenes, ...stalls(run, SLOW_MS)];
+  return [...ofScenes, ...stalls(run, SLOW_MS), ...delays(run, SLOW_MS), ...delays(run, TIME_OUT_MS)];
 }
 
 /** @type {(run: Run) => Generator<[string, string]>} */

@@ -1,7 +1,7 @@
 // Plays the scenes of plan.mjs, and notes each act. It waits for conditions, and judges nothing.
 
 import { onHost } from "../../rig/addresses.mjs";
-import { sleep, within } from "../../rig/waiting.mjs";
+import { inTime, sleep, within } from "../../rig/waiting.mjs";
 import { leftBehind } from "./exits.mjs";
 
 /** @import { Node } from "../../rig/node.mjs" */
@@ -14,6 +14,8 @@ const WRONG_KEY = "11qYAYKxCrfVS/7TyWQHOg7hcvPapiMlrwIaaPcHURo=";
 /** A row may be written just after the answer that the command has waited for. */
 const ROWS_MS = 2000;
 const NEWCOMERS_MS = 30_000;
+/** A command may wait for the frozen node. */
+const OUTLASTS_MS = 25_000;
 
 export class Director {
   /** @type {string[]} */
@@ -44,11 +46,14 @@ export class Director {
     }
 
     const failingOver = scene.failover?.atMs && sleep(scene.failover.atMs).then(() => this.#goBack("failover", promote));
+    const releasing = scene.release && sleep(scene.release.atMs).then(() => this.#release(scene.release.kind));
+    // A command would try a node's old address for a minute.
+    const stop = scene.stop && { ...scene.stop, moves: scene.stop.moves && !releasing };
     await Promise.all([
       failingOver,
-      scene.release && sleep(scene.release.atMs).then(() => this.#release(scene.release.kind)),
-      scene.freeze && this.#freeze(scene.freeze),
-      scene.away ? this.#takeDatabaseAway(scene) : scene.stop && this.#restart(scene.stop),
+      releasing,
+      scene.freeze && this.#freeze(scene.freeze, releasing),
+      scene.away ? this.#takeDatabaseAway({ away: scene.away, stop }) : stop && this.#restart(stop),
     ]);
     if (promote && !failingOver) await this.#goBack("failover", promote);
     if (restore) await this.#restore(scene.restore, restore);
@@ -100,7 +105,8 @@ export class Director {
     if (turnsAtExit !== this.#turns || isRecent) act.after = undefined;
   }
 
-  async #freeze(/** @type {NonNullable<Scene["freeze"]>} */ { node: at, atMs, forMs }) {
+  /** @type {(freeze: NonNullable<Scene["freeze"]>, releasing?: Promise<void>) => Promise<void>} */
+  async #freeze({ node: at, atMs, forMs, outlasts }, releasing) {
     await sleep(atMs);
     const node = this.nodes[at];
     const { name, pid } = node;
@@ -109,6 +115,7 @@ export class Director {
     this.tell(`${name} is frozen`);
     node.stop();
     await sleep(forMs);
+    if (outlasts) await inTime(OUTLASTS_MS, releasing).catch(() => {});
     await this.witness.sight("freeze", [node], act.from);
     // The node may have been told to stop meanwhile, and then the rig no longer has its process.
     process.kill(pid, "SIGCONT");

@@ -1,6 +1,6 @@
 // Judges the exit codes of deploys, rollbacks and stops by the rows and by what players have heard. It is pure, and yields `[check, text]`.
 
-import { stalls, when } from "./alarms.mjs";
+import { delays, stalls, TIME_OUT_MS, when } from "./alarms.mjs";
 import { isAsleep, isLive, isLost, isParked, titles } from "./record.mjs";
 
 /** @import { Act, Row, Run } from "./record.mjs" */
@@ -8,7 +8,7 @@ import { isAsleep, isLive, isLost, isParked, titles } from "./record.mjs";
 /** The exit code of a stop that loses a match against its settings. */
 const LOSS_CODE = 74;
 /** A node that stands still for so long may be suspected. */
-export const STALL_MS = 2000;
+const STALL_MS = 2000;
 
 export const isRelease = (/** @type {Act} */ { kind }) => kind === "deploy" || kind === "rollback";
 
@@ -36,7 +36,7 @@ export function isUndisturbed(run, act) {
   const troubles = run.acts.filter((it) => it !== act && it.scene === act.scene && !harmless.includes(it.kind));
   return (
     !troubles.some(({ from }) => from < act.exitAt) &&
-    !stalls(run, STALL_MS).some(({ from, to }) => from < act.exitAt && to > act.from) &&
+    ![...stalls(run, STALL_MS), ...delays(run, TIME_OUT_MS)].some(({ from, to }) => from < act.exitAt && to > act.from) &&
     !run.aftermaths[act.scene - 1]?.unfreed.length
   );
 }

@@ -13,13 +13,13 @@ import { aftermathIsTold, troubleIsTold } from "./words.mjs";
 
 const BOTH = { "looks when well": 2, accounts: 20, alerts: 1 };
 const ALONE = { stops: 2, doubled: 1, "stops in outages": 1, "cannot write": 1, "readyz in outages": 3, restores: 1 };
-const TOGETHER = { releases: 1, "cut off": 1, "lost writes": 1 };
+const TOGETHER = { releases: 1, doubled: 1, "lost writes": 1 };
 const LONG = { ...ALONE, releases: 3, "releases with 0": 1, rollbacks: 1, stops: 6, freezes: 1, "cannot resume": 1, "looks when well": 7 };
 
 /** @type {(size: number, isShort: boolean) => Partial<Cases>} The cases that every run must have. */
 export function needs(size, isShort) {
   if (isShort) return { ...BOTH, ...(size > 1 ? TOGETHER : { ...ALONE, "stops with losses": 1, "lost matches": 1 }) };
-  return { ...BOTH, ...(size > 1 && TOGETHER), ...LONG };
+  return { ...BOTH, ...(size > 1 && { ...TOGETHER, "cut off": 1 }), ...LONG };
 }
 
 /** How many cases of each kind a run has put before the judge. */

@@ -168,6 +168,16 @@ const CASES = [
   ["a node is not ready when its peer is cut off", ["readyz"], (run) => run.probes.push({ node: "b", at: s(220), ms: 5, status: 503 })],
   ["a deploy explains no alert", ["false alert"], (run) => fire(run, "NodeDown", 10, "b")],
   ["a stall explains an alert of its node", [], (run) => stall(run, 8) && fire(run, "NodeDown", 10, "b")],
+  [
+    "a slow purchase explains a slow database",
+    [],
+    (run) => run.purchases.push({ sentAt: s(8), at: s(9) }) && fire(run, "StoreSlow", 10, "b"),
+  ],
+  [
+    "a slow purchase explains no outage",
+    ["false alert"],
+    (run) => run.purchases.push({ sentAt: s(8), at: s(9) }) && fire(run, "StoreDown", 10, "b"),
+  ],
   ["a stop explains no alert of another node", ["false alert"], (run) => fire(run, "NodeDown", 130, "b")],
   ["an alert may fire until its window is over", [], (run) => fire(run, "MatchesLost", 180)],
   ["an alert outlasts its window", ["false alert"], (run) => fire(run, "MatchesLost", 182)],

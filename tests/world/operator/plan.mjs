@@ -10,7 +10,7 @@
  * @typedef {object} Scene
  * @property {{ kind: "deploy" | "rollback", atMs: number }} [release]
  * @property {Stop} [stop]
- * @property {{ node: number, atMs: number, forMs: number }} [freeze]
+ * @property {{ node: number, atMs: number, forMs: number, outlasts?: boolean }} [freeze] With `outlasts` it ends with the scene's command.
  * @property {{ node?: number, isSilent: boolean }} [away] The database is away for all nodes, or for one.
  * @property {{ atMs?: number }} [failover] The standby is cut off first. It is promoted at this time, or else after the orders.
  * @property {Stop} [restore] The backup is taken first. After the orders come this stop and the restore.
@@ -44,16 +44,18 @@ export function drawScenes(random, size, isShort) {
   const scenes = {
     outage: { away: away(undefined), stop: stop(isShort ? all : some()) },
     restore: { restore: stop(all, isShort || undefined) },
-    doubled: { stop: stop(some(), true) },
+    doubled: { stop: stop(isShort ? all : some(), true) },
     freeze: { freeze: freeze() },
     wrongKey: { wrongKey: stop(all) },
     cut: { away: away(another()) },
     failover: { failover: random.chance(0.3) ? { atMs: random.between(3000, 9000) } : {}, release: release("deploy") },
   };
   const { outage, restore, doubled, wrongKey, cut, failover } = scenes;
-  if (isShort) return random.shuffled(size > 1 ? [cut, failover] : [outage, restore]);
+  if (isShort) return random.shuffled(size > 1 ? [doubled, failover] : [outage, restore]);
 
   scenes.freeze.release = release(random.pick(["deploy", "rollback"]));
+  // The command then lists the matches without one node's answer.
+  if (size > 1 && random.chance(0.7)) Object.assign(scenes.freeze.freeze, { atMs: 0, outlasts: true });
   const rest = size > 1 ? [outage, restore, doubled, cut] : [outage, restore, doubled];
   const [first, second] = random.shuffled(rest);
   first.release = release(scenes.freeze.release.kind === "deploy" ? "rollback" : "deploy");

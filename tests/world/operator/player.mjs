@@ -16,7 +16,7 @@ import { NAME, ZONES } from "./game.mjs";
  */
 
 const TURN_MS = /** @type {const} */ ([400, 800]);
-const BUY_MS = /** @type {const} */ ([1000, 2500]);
+const BUY_MS = /** @type {const} */ ([1500, 4000]);
 const AGAIN_MS = 500;
 /** An input without an answer is followed by another after this time. A reset or a door may have dropped it. */
 const ANSWER_MS = 2000;
