@@ -29,6 +29,7 @@ export const CAUSES = {
   RookeryMemberDead: SILENCE,
   RookeryFalseSuspicions: ["freeze", "stall"],
   RookeryCutOff: SILENCE,
+  RookeryDiscoveryFails: SILENCE,
   RookeryNoLeader: ANY_TROUBLE,
   RookeryTwoLeaders: ["freeze", "stall"],
   RookeryModuleOutdated: ["wrong key", ...DATABASE, "stall"],
