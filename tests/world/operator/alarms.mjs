@@ -12,7 +12,7 @@ export const TIME_OUT_MS = 3000;
 
 const SILENCE = ["stop", "freeze", "stall"];
 const DATABASE = ["outage", "cut", "failover", "time-out"];
-const ANY_TROUBLE = [...SILENCE, ...DATABASE, "restore", "wrong key"];
+const ANY_TROUBLE = [...SILENCE, ...DATABASE, "restore", "no room"];
 
 /**
  * What may cause each alert. A kind with `own` must concern the node that the alert names. An alert that is missing here must never fire.
@@ -32,8 +32,8 @@ export const CAUSES = {
   RookeryDiscoveryFails: SILENCE,
   RookeryNoLeader: ANY_TROUBLE,
   RookeryTwoLeaders: ["freeze", "stall"],
-  RookeryModuleOutdated: ["wrong key", ...DATABASE, "stall"],
-  RookeryReleaseRefused: ["wrong key"],
+  RookeryModuleOutdated: [...DATABASE, "freeze", "stall"],
+  RookeryNoRoom: ["no room"],
   RookeryMatchesLost: ["loss"],
   RookeryMatchesNotParked: ["loss", "stop without database"],
   RookeryMatchesFailing: ["loss"],
@@ -41,7 +41,7 @@ export const CAUSES = {
   RookeryMatchesUnsaved: DATABASE,
   RookeryMatchesWaiting: ANY_TROUBLE,
   RookeryMatchEndsOverdue: DATABASE,
-  RookeryMatchesStayParked: ["wrong key", "stuck", ...DATABASE],
+  RookeryMatchesStayParked: ["no room", "stuck", ...DATABASE],
   RookeryMatchesStranded: ANY_TROUBLE,
   RookeryZonesMissing: [...ANY_TROUBLE, "stuck"],
 };

@@ -9,8 +9,8 @@ import { leftBehind } from "./exits.mjs";
 /** @import { Act } from "./record.mjs" */
 /** @import { Stage } from "./seed.mjs" */
 
-/** Any public key will do, since nothing here is signed. This one is the first test vector of RFC 8032. */
-const WRONG_KEY = "11qYAYKxCrfVS/7TyWQHOg7hcvPapiMlrwIaaPcHURo=";
+/** A slip of the unit, which leaves no room for any match. */
+const NO_MEMORY = "4MiB";
 /** A row may be written just after the answer that the command has waited for. */
 const ROWS_MS = 2000;
 const NEWCOMERS_MS = 30_000;
@@ -57,7 +57,7 @@ export class Director {
     ]);
     if (promote && !failingOver) await this.#goBack("failover", promote);
     if (restore) await this.#restore(scene.restore, restore);
-    if (scene.wrongKey) await this.#startWithWrongKey(scene.wrongKey);
+    if (scene.noRoom) await this.#startWithoutRoom(scene.noRoom);
 
     const aftermath = await this.witness.aftermath(from, before, Boolean(promote), (what) => this.tell(what));
     run.aftermaths.push(aftermath);
@@ -200,19 +200,19 @@ export class Director {
     await this.#start(stop, stops);
   }
 
-  async #startWithWrongKey(/** @type {Stop} */ stop) {
+  async #startWithoutRoom(/** @type {Stop} */ stop) {
     const { cluster, desk } = this.stage;
     const stops = await this.#stop(stop);
     const after = await desk.read();
     for (const act of stops) Object.assign(act, { after, isAllDown: true });
-    const act = this.#begin("wrong key");
-    this.tell("the nodes get a key that has signed no module");
-    cluster.settings["modules.keys"] = WRONG_KEY;
+    const act = this.#begin("no room");
+    this.tell(`the nodes get ${NO_MEMORY} of memory`);
+    cluster.settings["limits.memory"] = NO_MEMORY;
     await this.#start(stop, stops);
-    await this.witness.sight("wrong key", this.nodes, act.from);
+    await this.witness.sight("no room", this.nodes, act.from);
     const plain = { ...stop, againMs: undefined, moves: false };
     const again = await this.#stop(plain);
-    delete cluster.settings["modules.keys"];
+    delete cluster.settings["limits.memory"];
     await this.#start(plain, again);
     act.to = Date.now();
   }

@@ -32,7 +32,7 @@ export function lostBy({ acts, endings, aftermaths }, { node, scene, from, befor
 
 /** @type {(run: Run, act: Act) => boolean} Whether nothing was wrong from the beginning of its scene until its exit. */
 export function isUndisturbed(run, act) {
-  const harmless = act.kind === "stop" ? ["stop", "deploy", "rollback", "wrong key"] : [];
+  const harmless = act.kind === "stop" ? ["stop", "deploy", "rollback", "no room"] : [];
   const troubles = run.acts.filter((it) => it !== act && it.scene === act.scene && !harmless.includes(it.kind));
   return (
     !troubles.some(({ from }) => from < act.exitAt) &&

@@ -40,7 +40,7 @@ export function cases(/** @type {Run} */ run) {
     "cannot write": seen("outage", "cut").length,
     "cut off": seen("cut").length,
     "readyz in outages": run.probes.filter((probe) => probe.status && isInOutage(run, probe)).length,
-    "cannot resume": seen("wrong key", "stuck").filter(({ look }) => look.reading.rows.some(isParked)).length,
+    "cannot resume": seen("no room", "stuck").filter(({ look }) => look.reading.rows.some(isParked)).length,
     restores: of("restore").length,
     "lost writes": aftermaths.filter(({ gone }) => gone.length > 0).length,
     "lost matches": aftermaths.reduce((sum, { lost }) => sum + lost.length, 0),

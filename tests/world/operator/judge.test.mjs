@@ -41,7 +41,7 @@ function look(at, rows, lines = "", json = {}) {
   };
 }
 
-/** @returns {any} Five scenes of 100 s: a deploy, a stop in an outage, a cut, a wrong key with a freeze, and a failover. */
+/** @returns {any} Five scenes of 100 s: a deploy, a stop in an outage, a cut, too little memory with a freeze, and a failover. */
 function goodRun() {
   const [kept, lost] = [row("kept"), row("lost", { status: "lost", reason: "node_died" })];
   const old = reading(0, [row("kept", { build: "1" })], { release: 1, build: "1" });
@@ -62,14 +62,14 @@ function goodRun() {
       { kind: "outage", scene: 1, ...span(100, 130) },
       { kind: "stop", scene: 1, node: "a", ...span(120, 135), exitAt: s(126), code: 74, before, after: reading(140, [kept, lost]) },
       { kind: "cut", scene: 2, node: "a", ...span(200, 230) },
-      { kind: "wrong key", scene: 3, ...span(300, 330) },
+      { kind: "no room", scene: 3, ...span(300, 330) },
       { kind: "freeze", scene: 3, node: "b", ...span(300, 312) },
       { kind: "failover", scene: 4, ...span(410, 411) },
     ],
     sightings: [
       { kind: "outage", nodes: ["a"], ...span(100, 111), look: cannotWrite(110) },
       { kind: "cut", nodes: ["a"], ...span(200, 229), look: cannotWrite(228) },
-      { kind: "wrong key", nodes: ["a", "b"], ...span(300, 321), look: parked },
+      { kind: "no room", nodes: ["a", "b"], ...span(300, 321), look: parked },
       {
         kind: "freeze",
         nodes: ["b"],
@@ -145,8 +145,8 @@ const CASES = [
   ...[0, 1, 2, 3].flatMap((at) => {
     const { kind } = goodRun().sightings[at];
     return [
-      [`the text of status hides a ${kind}`, ["status"], (run) => set(run.sightings[at].look, { text: "" })],
-      [`the JSON of status hides a ${kind}`, ["status"], (run) => set(run.sightings[at].look, { json: look(0, []).json })],
+      [`the text of status hides "${kind}"`, ["status"], (run) => set(run.sightings[at].look, { text: "" })],
+      [`the JSON of status hides "${kind}"`, ["status"], (run) => set(run.sightings[at].look, { json: look(0, []).json })],
     ];
   }),
   ...goodRun().firings.map(({ alert }, at) => [`${alert} is silent`, ["silent"], (run) => run.firings.splice(at, 1)]),
@@ -231,7 +231,7 @@ test("every seed has each act, and never freezes the node that it cuts off", () 
   for (let seed = 0; seed < 200; seed++) {
     const scenes = drawScenes(new Random(seed), 3, false);
     const kinds = scenes.flatMap((scene) => [...Object.keys(scene), scene.release?.kind, scene.stop?.againMs && "doubled"]);
-    for (const kind of ["deploy", "rollback", "stop", "doubled", "freeze", "away", "restore", "failover", "wrongKey"])
+    for (const kind of ["deploy", "rollback", "stop", "doubled", "freeze", "away", "restore", "failover", "noRoom"])
       assert.ok(kinds.includes(kind), `seed ${seed} lacks ${kind}`);
     assert.ok(!scenes.some(({ freeze, away }) => freeze && freeze.node === away?.node));
     assert.ok(!scenes.some(({ failover, stop }) => failover && stop?.nodes.length === 3));

@@ -14,7 +14,7 @@
  * @property {{ node?: number, isSilent: boolean }} [away] The database is away for all nodes, or for one.
  * @property {{ atMs?: number }} [failover] The standby is cut off first. It is promoted at this time, or else after the orders.
  * @property {Stop} [restore] The backup is taken first. After the orders come this stop and the restore.
- * @property {Stop} [wrongKey] After the orders comes this stop, and a start with a `modules.keys` that has signed nothing.
+ * @property {Stop} [noRoom] After the orders comes this stop, and a start with too little `limits.memory` for any match.
  */
 
 /** A second signal within a second belongs to the first. */
@@ -46,11 +46,11 @@ export function drawScenes(random, size, isShort) {
     restore: { restore: stop(all, isShort || undefined) },
     doubled: { stop: stop(isShort ? all : some(), true) },
     freeze: { freeze: freeze() },
-    wrongKey: { wrongKey: stop(all) },
+    noRoom: { noRoom: stop(all) },
     cut: { away: away(another()) },
     failover: { failover: random.chance(0.3) ? { atMs: random.between(3000, 9000) } : {}, release: release("deploy") },
   };
-  const { outage, restore, doubled, wrongKey, cut, failover } = scenes;
+  const { outage, restore, doubled, noRoom, cut, failover } = scenes;
   if (isShort) return random.shuffled(size > 1 ? [doubled, failover] : [outage, restore]);
 
   scenes.freeze.release = release(random.pick(["deploy", "rollback"]));
@@ -60,12 +60,12 @@ export function drawScenes(random, size, isShort) {
   const [first, second] = random.shuffled(rest);
   first.release = release(scenes.freeze.release.kind === "deploy" ? "rollback" : "deploy");
   if (random.chance(0.5)) second.release = release("deploy");
-  if (size === 1) return random.shuffled([...rest, scenes.freeze, wrongKey]);
+  if (size === 1) return random.shuffled([...rest, scenes.freeze, noRoom]);
 
   // Nodes notice lost writes by what they remember, so not all of them stop beside a failover.
   random.pick([cut, failover, scenes.freeze]).stop = stop([another()]);
   random.pick([outage, restore, doubled, cut, failover]).freeze = freeze();
-  return random.shuffled([...rest, scenes.freeze, wrongKey, failover]);
+  return random.shuffled([...rest, scenes.freeze, noRoom, failover]);
 }
 
 /** @type {(random: Random, size: number) => Scene[]} The last scenes, after which a match that only lives in a node's memory is found out. */

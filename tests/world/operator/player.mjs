@@ -83,7 +83,7 @@ export class Player {
       crowd.heard.endings.push({ match: match.id, why, at: Date.now() });
       wake();
     });
-    while (this.#isOpen && !match.isOver) {
+    while (this.#isOpen && !match.isOver && this.game.link !== "offline") {
       const answered = new Promise((resolve) => {
         wake = resolve;
       });

@@ -11,7 +11,7 @@
 /**
  * Something that was done, in the scene of that number. It concerns all nodes unless it names one. A stop lasts until the next start.
  * @typedef {object} Act
- * @property {"deploy" | "rollback" | "stop" | "freeze" | "outage" | "cut" | "failover" | "restore" | "wrong key"} kind
+ * @property {"deploy" | "rollback" | "stop" | "freeze" | "outage" | "cut" | "failover" | "restore" | "no room"} kind
  * @property {number} scene
  * @property {number} from
  * @property {number} to
@@ -31,7 +31,7 @@
  */
 /**
  * The last look during a trouble, which lasts until everything has said so or the patience is over. `nodes` are those that it concerns.
- * @typedef {{ kind: "outage" | "cut" | "freeze" | "wrong key" | "stuck", nodes: string[], from: number, to: number, look: Look }} Sighting
+ * @typedef {{ kind: "outage" | "cut" | "freeze" | "no room" | "stuck", nodes: string[], from: number, to: number, look: Look }} Sighting
  */
 /**
  * The end of a scene. At `wellAt` the players and the rows showed that all was well, or else `unwell` says what was not.

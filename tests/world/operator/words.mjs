@@ -33,7 +33,7 @@ export function* troubleIsTold(run, sighting) {
   const says = (/** @type {RegExp} */ words) => remarks(look).some((line) => words.test(line));
   if (look.codes.some((code) => code !== 0)) return yield ["status", `${during} it exits with ${look.codes.join(" and ")}`];
 
-  if (kind === "wrong key" || kind === "stuck") {
+  if (kind === "no room" || kind === "stuck") {
     const parked = look.reading.rows.filter(isParked).length;
     const fact = `${during} ${parked} parked matches cannot resume`;
     if (parked === 0) return;
