@@ -31,18 +31,23 @@ import { Witness } from "./witness.mjs";
  */
 /** @typedef {{ client: any, rules: string, compiled: string, canBeConsistent: boolean, options: any }} Given */
 
-const SETTINGS = { "cluster.timing": "short", "drain.deadline": "6s" };
+const SETTINGS = { "cluster.timing": "short", "drain.deadline": "6s", "store.wait": "60s" };
 /** The first players of each place. Each has an ordinary match to themselves, so that every node gets some. */
 const PLAYERS = { world: 4, match: 6 };
 /** The cluster is left alone for so long at the end, and then until the alerts that look back ten minutes or less are silent. */
 const QUIET_MS = 15_000;
 const WINDOW_MS = 600_000 / FACTOR;
 
+/** @type {Promise<unknown>} A start is the busiest part of a run, so the runs take turns at it. */
+let opened = Promise.resolve();
+
 /** @type {(seed: number, setup: string, site: Site, given: Given, story: string[]) => Promise<Run>} The story also tells of a run that breaks off. */
 export async function playSeed(seed, setup, site, given, story) {
   const { short, linger } = given.options;
   const random = new Random(`${seed}/${setup}`);
-  const stage = await openStage(site, setup, given, random, story);
+  const opening = opened.then(() => openStage(site, setup, given, random, story));
+  opened = opening.catch(() => {});
+  const stage = await opening;
   const { run, cluster, prometheus } = stage;
   const witness = new Witness(stage);
   const director = Object.assign(new Director(stage, witness), { story });
