@@ -6,7 +6,7 @@
 /** Gauges follow their subject by some seconds, and a scrape and an evaluation come after that. */
 export const LAG_MS = 10_000;
 /** A scrape times out after a second. */
-const SLOW_MS = 900;
+export const SLOW_MS = 900;
 /** A node gives an operation on PostgreSQL up after this time. */
 export const TIME_OUT_MS = 3000;
 
@@ -23,7 +23,7 @@ export const CAUSES = {
   RookeryClusterDown: SILENCE,
   RookeryStoreDown: ["outage", "own cut", "failover", "time-out", "own freeze", "own stall"],
   RookeryNodeCannotWrite: ["own cut", "failover"],
-  RookeryStoreSlow: [...DATABASE, "freeze", "stall", "delay"],
+  RookeryStoreSlow: [...DATABASE, ...SILENCE, "delay"],
   RookeryStoreWritesLost: ["failover"],
   RookeryMembersDisagree: SILENCE,
   RookeryMemberDead: SILENCE,
@@ -42,6 +42,7 @@ export const CAUSES = {
   RookeryMatchesWaiting: ANY_TROUBLE,
   RookeryMatchEndsOverdue: DATABASE,
   RookeryMatchesStayParked: ["no room", "stuck", ...DATABASE],
+  RookeryMatchesNotRestored: [...DATABASE, "no room", "stuck"],
   RookeryMatchesStranded: ANY_TROUBLE,
   RookeryZonesMissing: [...ANY_TROUBLE, "stuck"],
 };

@@ -176,6 +176,7 @@ export class Director {
     // Only Prometheus and the commands know this listener, and peers keep finding the node by their seeds.
     if (moves) for (const node of started) node.ops = onHost(site.host()).ops;
     prometheus.discover();
+    for (const act of acts) act.startAt = Date.now();
     await Promise.all(started.map((node) => node.start()));
     for (const act of acts) act.to = Date.now();
     this.tell(`started${moves ? " at a new address" : ""}: ${started.map(({ name }) => name).join(", ")}`);

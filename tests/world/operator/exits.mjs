@@ -1,6 +1,6 @@
 // Judges the exit codes of deploys, rollbacks and stops by the rows and by what players have heard. It is pure, and yields `[check, text]`.
 
-import { delays, stalls, TIME_OUT_MS, when } from "./alarms.mjs";
+import { delays, SLOW_MS, stalls, TIME_OUT_MS, when } from "./alarms.mjs";
 import { isAsleep, isLive, isLost, isParked, titles } from "./record.mjs";
 
 /** @import { Act, Row, Run } from "./record.mjs" */
@@ -9,6 +9,7 @@ import { isAsleep, isLive, isLost, isParked, titles } from "./record.mjs";
 const LOSS_CODE = 74;
 /** A node that stands still for so long may be suspected. */
 const STALL_MS = 2000;
+const SLOW_BEFORE_MS = 10_000;
 
 export const isRelease = (/** @type {Act} */ { kind }) => kind === "deploy" || kind === "rollback";
 
@@ -34,7 +35,10 @@ export function lostBy({ acts, endings, aftermaths }, { node, scene, from, befor
 export function isUndisturbed(run, act) {
   const harmless = act.kind === "stop" ? ["stop", "deploy", "rollback", "no room"] : [];
   const troubles = run.acts.filter((it) => it !== act && it.scene === act.scene && !harmless.includes(it.kind));
+  // Parking takes many operations, and no purchase shows how long they take once the nodes are stopping.
+  const wasSlow = act.kind === "stop" && delays(run, SLOW_MS).some(({ to }) => to > act.from - SLOW_BEFORE_MS && to < act.exitAt);
   return (
+    !wasSlow &&
     !troubles.some(({ from }) => from < act.exitAt) &&
     ![...stalls(run, STALL_MS), ...delays(run, TIME_OUT_MS)].some(({ from, to }) => from < act.exitAt && to > act.from) &&
     !run.aftermaths[act.scene - 1]?.unfreed.length

@@ -54,7 +54,7 @@ export function cases(/** @type {Run} */ run) {
 function* stranded(run) {
   for (const { wellAt, unwell, unfreed, accountless } of run.aftermaths) {
     const during = `at ${when(run, wellAt)}`;
-    if (unwell.length > 0) yield ["recovery", `${during}, a minute after the last trouble: ${unwell.join("; ")}`];
+    if (unwell.length > 0) yield ["recovery", `${during}, two minutes after the last trouble: ${unwell.join("; ")}`];
     if (unfreed.length > 0) yield ["stranded", `${during} no command has freed ${unfreed.join(", ")}`];
     if (accountless.length > 0) yield ["account", `${during} these play without an account: ${accountless.join(", ")}`];
   }

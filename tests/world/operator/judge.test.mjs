@@ -141,6 +141,16 @@ const CASES = [
     (run) => set(run.acts[2], { code: 0 }).after.rows.pop() && run.endings.push({ match: "kept", why: "lost", at: s(136) }),
   ],
   ["an undisturbed stop loses a match", ["parking"], calm],
+  [
+    "a stop may lose a match to a slow database",
+    [],
+    (run) => calm(run) && set(run.acts[1], span(99, 111)) && run.purchases.push({ sentAt: s(115), at: s(116) }) && run.probes.shift(),
+  ],
+  [
+    "a start that outlasts half of the window may hide a loss",
+    [],
+    (run) => set(run.acts[2], { startAt: s(119) }) && run.firings.splice(1, 1),
+  ],
   ["an undisturbed stop exits with 74 for nothing", ["refused"], (run) => calm(run) && run.acts[2].after.rows.pop()],
   ...[0, 1, 2, 3].flatMap((at) => {
     const { kind } = goodRun().sightings[at];

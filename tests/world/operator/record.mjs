@@ -18,6 +18,7 @@
  * @property {string} [node]
  * @property {number | null} [code] The exit code of the command, or of the node.
  * @property {number} [exitAt]
+ * @property {number} [startAt] When a stopped node was started again.
  * @property {string} [output]
  * @property {string} [build] What was deployed.
  * @property {boolean} [isDoubled]

@@ -31,7 +31,7 @@ import { Witness } from "./witness.mjs";
  */
 /** @typedef {{ client: any, rules: string, compiled: string, canBeConsistent: boolean, options: any }} Given */
 
-const SETTINGS = { "cluster.timing": "short", "drain.deadline": "6s", "store.wait": "60s" };
+const SETTINGS = { "cluster.timing": "short", "store.wait": "60s" };
 /** The first players of each place. Each has an ordinary match to themselves, so that every node gets some. */
 const PLAYERS = { world: 4, match: 6 };
 /** The cluster is left alone for so long at the end, and then until the alerts that look back ten minutes or less are silent. */
@@ -81,7 +81,11 @@ async function openStage(site, setup, { client, rules, compiled, canBeConsistent
   const project = new Project(site, durability);
   const [database, game] = await Promise.all([openDatabase(site, setup), project.first(binary, compiled)]);
   const own = database.urls.map((url) => ({ "store.url": url }));
-  const settings = { ...SETTINGS, ...(isConsistent && { [`worlds.${NAME}.consistent`]: "true" }) };
+  const settings = {
+    ...SETTINGS,
+    "drain.deadline": options.short ? "6s" : "12s",
+    ...(isConsistent && { [`worlds.${NAME}.consistent`]: "true" }),
+  };
   const cluster = await openCluster(site, { binary, game, store: { url: database.urls[0] }, size: own.length, settings, own });
   const prometheus = new Prometheus(site, cluster.nodes, rules);
   const desk = new Desk({ binary, logs: site.logs }, database, project);

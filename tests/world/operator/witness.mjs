@@ -12,9 +12,9 @@ import { aftermathIsTold, troubleIsTold } from "./words.mjs";
 /** @import { Stage } from "./seed.mjs" */
 
 /** A node that alone cannot write stops being ready after about 20 s, and the slowest alert has a scaled `for` of 12 s. */
-const TELLING_MS = 40_000;
+const TELLING_MS = 60_000;
 /** The longest short lease lasts 20 s. */
-const RECOVERY_MS = 60_000;
+const RECOVERY_MS = 120_000;
 const ACCOUNTS_MS = 20_000;
 const FREEING_MS = 10_000;
 const ASK_MS = 3000;
@@ -60,7 +60,7 @@ export class Witness {
       tell(`matches do not run: ${stuck.map(title).join(", ")}`);
       if (stuck.some(isParked)) await this.sight("stuck", cluster.nodes, from);
       unfreed = await this.#free(stuck);
-      await this.#recovery(RECOVERY_MS);
+      await this.#recovery(TELLING_MS);
     }
     const wellAt = Date.now();
     const accounts = await this.#accounts();

@@ -74,7 +74,11 @@ export function* aftermathIsTold(run, aftermath) {
   for (const [reason, rows] of Map.groupBy(lost, ({ reason }) => reason)) {
     const alert = reason === "not_parked" ? "RookeryMatchesNotParked" : "RookeryMatchesLost";
     const fact = `${during} ${titles(rows)} have ended with ${reason}`;
-    if (!hasFired(run, alert, aftermath)) yield ["silent", `${fact}, and ${alert} has not fired`];
+    // The rules miss what a node has counted unless it is scraped within their window, which is scaled while its start is not.
+    const isStartSlow = run.acts.some(
+      ({ startAt, to }) => startAt >= aftermath.from && to <= aftermath.to && to - startAt > run.windows[alert] / 2,
+    );
+    if (!isStartSlow && !hasFired(run, alert, aftermath)) yield ["silent", `${fact}, and ${alert} has not fired`];
     if (rows.some(({ id }) => !records.includes(id))) yield ["status", `${fact}, and \`rookery records\` does not list them all`];
   }
 
