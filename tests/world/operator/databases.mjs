@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { until } from "../../rig/waiting.mjs";
 import { postgres, sqlite } from "../realm/stage.mjs";
-import { Postgres, storeUrl } from "../rig/postgres.mjs";
+import { PORT, Postgres, storeUrl } from "../rig/postgres.mjs";
+import { openProxy } from "./proxy.mjs";
 
 /** @import { Site } from "../rig/site.mjs" */
 /**
@@ -39,8 +40,8 @@ function onSqlite(site) {
 /** @type {(site: Site) => Promise<Database>} */
 async function onPostgres(site) {
   let { server: primary } = await postgres(site);
-  const nowhere = { host: site.host() };
-  const proxies = await Promise.all([1, 2, 3].map(() => site.relay(() => primary)));
+  const nowhere = site.host();
+  const proxies = await Promise.all([1, 2, 3].map(() => openProxy(site, primary.host, PORT)));
   let standbys = 0;
   return {
     urls: proxies.map((proxy) => storeUrl(proxy)),
@@ -48,12 +49,9 @@ async function onPostgres(site) {
 
     async away(meanwhile, { node, isSilent }) {
       const failing = node === undefined ? proxies : [proxies[node]];
-      for (const proxy of failing) {
-        if (isSilent) proxy.link.isCut = true;
-        else Object.assign(proxy, { target: () => nowhere }).sever();
-      }
+      await Promise.all(failing.map((proxy) => proxy.change(isSilent ? { isCut: true } : { target: nowhere, severs: true })));
       await meanwhile();
-      for (const proxy of failing) Object.assign(proxy, { target: () => primary }).link.isCut = false;
+      await Promise.all(failing.map((proxy) => proxy.change({ target: primary.host, isCut: false })));
     },
 
     async backUp() {
@@ -73,7 +71,7 @@ async function onPostgres(site) {
         primary.kill();
         await standby.promote();
         primary = standby;
-        for (const proxy of proxies) proxy.sever();
+        await Promise.all(proxies.map((proxy) => proxy.change({ target: primary.host, severs: true })));
       };
     },
   };
