@@ -63,6 +63,8 @@ pub(crate) fn settle(row: &MatchRow, receipt: u64) -> Option<Settlement> {
     let is_same = match row.outcome.as_deref() {
         // An erasure empties the record.
         None => !is_restored,
+        // The record of a mod's match leaves out a long result.
+        Some(b"") if rookery_protocol::mods::is_marked(row.id) => !is_restored,
         // Any end may have such a result, also that of a match to which nobody has returned.
         Some(b"" | b"null" | b"{}" | b"[]") if is_restored => false,
         // The hashes. A restored match that has reached the same result has paid for it.
@@ -113,6 +115,16 @@ mod tests {
             assert_eq!(settle(&row(2, Ended, Some(blank)), receipt), Some(Lost));
         }
         assert!(receipt_of(u64::MAX, b"won") < 1 << 53);
+    }
+
+    #[test]
+    fn a_mods_result_that_is_too_long_for_the_record_counts_as_written() {
+        let of_mod = |incarnation| MatchRow {
+            id: rookery_protocol::mods::match_id("ana.ctf", 1, 1),
+            ..row(incarnation, MatchStatus::Ended, Some(""))
+        };
+        assert_eq!(settle(&of_mod(1), receipt_of(1, b"long")), Some(Settlement::Written));
+        assert_eq!(settle(&of_mod(2), receipt_of(1, b"long")), Some(Settlement::Lost));
     }
 
     #[test]
