@@ -45,8 +45,9 @@ pub async fn is_repeat(store: &Store, commit: &Commit) -> Result<bool, StoreErro
 }
 
 /// Asks whether a mod may do something, until the store has answered. A write that `was_applied` is let through in spite of a refusal:
-/// its match repeats it after a take-over or a restore, and must get the first answer. Returns whether it is such a repeat. A commit
-/// then goes to the store without its operations, since its key may be swept meanwhile.
+/// its match repeats it after a take-over or a restore, and must get the first answer. Returns whether a commit must then go to the
+/// store without its operations, since its key may be swept meanwhile. One that only a quota has refused keeps them: it is permitted, and
+/// a failover may lose the first.
 ///
 /// # Errors
 /// What the mod is told.
@@ -61,7 +62,10 @@ where
     let asking = || async {
         match ask().await {
             Ok(()) => Ok(Ok(false)),
-            Err(Denied::Rejected(rejection)) => Ok(was_applied().await?.ok_or(rejection).map(|()| true)),
+            Err(Denied::Rejected(rejection)) => {
+                let is_forbidden = rejection.error != "quota";
+                Ok(was_applied().await?.ok_or(rejection).map(|()| is_forbidden))
+            }
             Err(Denied::Store(error)) => Err(error),
         }
     };
