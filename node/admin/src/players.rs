@@ -131,6 +131,7 @@ impl Players {
                 until_ms: Some(0),
             };
             self.remember_mute(player, over, changed_ms);
+            self.tell_position().await;
         }
         Ok(())
     }

@@ -89,7 +89,8 @@ impl Operator {
             let (mut kept, took) = (self.missed.0.lock(), began.elapsed());
             let is_costly = self.parts.context.metrics().matches_sleeping.get() >= KEPT_FROM_SLEEPERS;
             kept.1 = is_costly.then(|| began + took * KEPT_FOR_TIMES);
-            kept.0 = counted.ok().and_then(Result::ok);
+            // After a failure the last count stands in until the next, so that one slow answer is not reported for minutes.
+            kept.0 = Some(counted.ok()?.ok()?);
         }
         let missed = self.missed.0.lock().0.clone()?;
         let affected = |MissedUpgrade { module, count, example }| AffectedMatches {
