@@ -192,6 +192,23 @@ impl Worlds {
         })
     }
 
+    /// The worlds that are not online at this moment, without their zones. Nothing is cached, so that asking for the cluster's status does
+    /// not make a later list of worlds older.
+    ///
+    /// # Errors
+    /// `unavailable`.
+    pub async fn offline(&self) -> Result<Vec<WorldView>, Refusal> {
+        let settings = self.context.game_settings();
+        let worlds = in_lane(Lane::Node, self.read_overview(&settings)).await?;
+        let offline = worlds.iter().map(world_view).filter(|world| !world.online);
+        Ok(offline
+            .map(|world| WorldView {
+                zones: Vec::new(),
+                ..world
+            })
+            .collect())
+    }
+
     /// Answers another node about zones that run here, with the leader's report if this node leads.
     pub async fn here(&self, targets: Vec<MatchId>, player: Option<PlayerId>) -> ZonesHere {
         let mut zones = Vec::new();

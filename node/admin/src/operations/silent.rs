@@ -81,11 +81,8 @@ impl Operator {
             return None;
         }
         // The view itself waits a second for an owner that does not answer.
-        let view = tokio::time::timeout(2 * VIEW_TIMEOUT, services.worlds.view()).await;
-        let mut worlds = view.ok()?.ok()?.worlds;
-        worlds.retain(|world| !world.online);
-        worlds.iter_mut().for_each(|world| world.zones.clear());
-        Some(worlds)
+        let offline = tokio::time::timeout(2 * VIEW_TIMEOUT, services.worlds.offline()).await;
+        offline.ok()?.ok()
     }
 
     /// Declares a node dead that will not return, so that nobody waits for its leases to expire.
