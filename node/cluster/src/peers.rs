@@ -26,7 +26,7 @@ pub trait AnswerPeers: Send + Sync + 'static {
     fn answer(&self, request: PeerRequest) -> BoxFuture<'static, PeerAnswer>;
 }
 
-/// What the other nodes have answered to one request.
+/// The outcome of one request to the other nodes: their answers, and who gave none.
 #[derive(Debug)]
 pub struct Gathered {
     pub answers: Vec<(NodeName, PeerAnswer)>,

@@ -12,7 +12,7 @@ use tracing::info;
 const SAME_STOP_STEPS: u32 = 10;
 const STEP: Duration = Duration::from_millis(100);
 
-/// What the first signal asks for.
+/// The kind of stop that the first signal to a node orders.
 pub(super) enum Order {
     /// SIGINT, or the parent process is gone: park the matches and stop, without a drain.
     StopAtOnce,

@@ -2,7 +2,7 @@
 
 #![deny(clippy::disallowed_methods)]
 
-/// What is lost of a match.
+/// The part of a match that a node's stop has lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Loss {
     Match,
@@ -22,7 +22,7 @@ impl Loss {
     }
 }
 
-/// What the stopping node has of a match.
+/// A match's state on the node that stops.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Held {
     /// It does not run here. It may be arriving.
@@ -40,7 +40,7 @@ pub(super) enum Held {
     GivenUp,
 }
 
-/// What the row of a match says.
+/// A match's state according to its row in the database, which a stop compares with [`Held`].
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Row {
     /// The store did not answer.

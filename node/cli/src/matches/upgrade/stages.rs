@@ -74,7 +74,7 @@ pub(crate) struct Outcome {
     failed: Vec<Value>,
     ended: usize,
     left: usize,
-    /// Those of the matches that are left which could not be asked, up to 1,000 of each module.
+    /// The matches that are still on an older version and could not be asked to upgrade, up to 1,000 of each module.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unreached: Vec<LeftMatch>,
     /// How many are upgraded when they wake.
