@@ -18,6 +18,7 @@ suite! {
     who_leaves_takes_the_waiting_of_the_party_along,
     tickets_of_a_lost_match_wait_again_as_long_as_before,
     tickets_expire_and_are_forgotten_when_they_were_heard,
+    tickets_that_are_spared_after_a_pause_hold_up_no_requeue,
     only_named_tickets_that_wait_expire_early,
     who_has_come_needs_the_ticket_no_more,
     tickets_go_to_a_running_match_whole_and_their_seats_are_kept_from_then,
@@ -340,6 +341,25 @@ async fn tickets_of_a_lost_match_wait_again_as_long_as_before(place: &Place) {
         rows.iter().map(|row| (row.id, row.party_size)).collect::<Vec<_>>(),
         [(ben.id, 1)]
     );
+}
+
+async fn tickets_that_are_spared_after_a_pause_hold_up_no_requeue(place: &Place) {
+    let store = place.open().await;
+    for _ in 0..1_000 {
+        let overdue = NewTickets {
+            expires_ms: 1,
+            ..alone("crowd", &ticket())
+        };
+        store.join_queue(overdue).await.unwrap();
+    }
+    let (ana, ben) = (wait_in(&store, "duel").await, wait_in(&store, "duel").await);
+    let match_id = matched(&store, &ana, &ben).await;
+    store.set_running(match_id, 1, &node("a", 1)).await.unwrap();
+    store.lose_matches_of(&node("a", 1).name, 1).await.unwrap();
+    tokio::time::sleep(Duration::from_millis(20)).await;
+    let swept = store.sweep_tickets_after_pause(None, SECOND, 0, Some(0)).await;
+    let requeued = [ana.player, ben.player].map(|player| (player, SweepOutcome::Requeued));
+    assert_eq!(swept.unwrap(), requeued);
 }
 
 async fn tickets_expire_and_are_forgotten_when_they_were_heard(place: &Place) {
