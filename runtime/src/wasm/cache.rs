@@ -17,7 +17,7 @@ use tracing::{debug, warn};
 use wasm_encoder::{ComponentSectionId, SectionId};
 use wasmtime::component::Component;
 
-use self::directory::Directory;
+use self::directory::{Directory, UNFINISHED};
 use super::accessor;
 
 /// Of one directory. A compiled script with a physics engine leaves some 25 MiB.
@@ -121,8 +121,9 @@ impl Cache {
     /// Several processes may share the directory. The last rename wins, and all of them write the same.
     fn write(&self, path: &Path, code: &[u8]) -> io::Result<()> {
         self.dir.create()?;
-        let mut file =
-            tempfile::Builder::new().make_in(self.dir.path(), rookery_platform::ownership::create_private)?;
+        let mut file = tempfile::Builder::new()
+            .suffix(UNFINISHED)
+            .make_in(self.dir.path(), rookery_platform::ownership::create_private)?;
         file.write_all(digest(&SHA256, code).as_ref())?;
         file.write_all(code)?;
         file.persist(path)?;

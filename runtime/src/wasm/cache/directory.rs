@@ -4,9 +4,14 @@
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use rookery_platform::ownership;
 use tracing::warn;
+
+/// The extension of code that is being written.
+pub(super) const UNFINISHED: &str = ".cwasm-part";
+const WRITTEN_WITHIN: Duration = Duration::from_hours(1);
 
 #[derive(Debug)]
 pub(super) struct Directory(PathBuf);
@@ -32,14 +37,18 @@ impl Directory {
         ownership::Directory::open(&self.0)?.open_trusted(name)
     }
 
-    /// Removes the code that was used longest ago, until the rest has at most so many bytes.
+    /// Removes the code that was used longest ago, until the rest has at most so many bytes, and what killed processes were writing.
     pub(super) fn trim(&self, bytes_max: u64) -> io::Result<()> {
         let paths = std::fs::read_dir(&self.0)?.filter_map(|entry| Some(entry.ok()?.path()));
+        let (abandoned, paths): (Vec<_>, Vec<_>) = paths.partition(|path| is_abandoned(path));
+        for path in abandoned {
+            let _ = std::fs::remove_file(path);
+        }
         let dated = |path: PathBuf| {
             let found = path.symlink_metadata().ok().filter(|_| is_code(&path))?;
             Some((found.modified().ok()?, found.len(), path))
         };
-        let mut files: Vec<_> = paths.filter_map(dated).collect();
+        let mut files: Vec<_> = paths.into_iter().filter_map(dated).collect();
         files.sort_unstable();
         let mut bytes = 0;
         for (_, len, path) in files.into_iter().rev() {
@@ -71,9 +80,14 @@ fn is_code(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "cwasm")
 }
 
+fn is_abandoned(path: &Path) -> bool {
+    let age = || path.symlink_metadata().ok()?.modified().ok()?.elapsed().ok();
+    path.to_string_lossy().ends_with(UNFINISHED) && age().is_some_and(|age| age > WRITTEN_WITHIN)
+}
+
 #[cfg(test)]
 mod tests {
-    use std::time::{Duration, UNIX_EPOCH};
+    use std::time::UNIX_EPOCH;
 
     use super::*;
 
@@ -92,5 +106,15 @@ mod tests {
             names.map(|name| dir.path().join(name).exists()),
             [true, false, true, true]
         );
+    }
+
+    #[test]
+    fn unfinished_code_goes_once_nobody_can_be_writing_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let [old, new] = ["old", "new"].map(|name| dir.path().join(format!("{name}{UNFINISHED}")));
+        File::create(&old).unwrap().set_modified(UNIX_EPOCH).unwrap();
+        File::create(&new).unwrap();
+        Directory::new(dir.path().into()).trim(u64::MAX).unwrap();
+        assert_eq!([old.exists(), new.exists()], [false, true]);
     }
 }
