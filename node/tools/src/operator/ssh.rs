@@ -48,6 +48,11 @@ pub(super) enum SshError {
     NoNode(String),
     #[error("the login works, but {0} cannot be reached there: no node listens, or the server forbids forwarding")]
     NotForwarded(String),
+    /// OpenSSH words a failure of the jump host as it does one of the server.
+    #[error(
+        "{listener} cannot be reached: the jump host does not forward to the server, the server does not forward to that address, or no node listens there; try `ssh` itself to see which"
+    )]
+    NotJumped { listener: String, is_forbidden: bool },
     #[error("ssh has ended without an answer")]
     Ended,
 }
@@ -73,8 +78,22 @@ impl SshError {
         )
     }
 
+    /// Leaves open which host has failed to forward, if there is more than one.
+    fn on_way_to(self, login: &Login) -> Self {
+        let is_forbidden = matches!(self, Self::Forbidden(_));
+        match self {
+            Self::Forbidden(listener) | Self::NoNode(listener) | Self::NotForwarded(listener) if !is_direct(login) => {
+                Self::NotJumped { listener, is_forbidden }
+            }
+            other => other,
+        }
+    }
+
     pub(super) fn is_temporary(&self) -> bool {
-        matches!(self, Self::NoNode(_) | Self::NotForwarded(_) | Self::Ended)
+        match self {
+            Self::NotJumped { is_forbidden, .. } => !is_forbidden,
+            other => matches!(other, Self::NoNode(_) | Self::NotForwarded(_) | Self::Ended),
+        }
     }
 }
 
@@ -135,6 +154,7 @@ impl Connector for Ssh {
         let messages = child.stderr.take().expect("it is piped");
         Ok(Some(Tunnel {
             child,
+            login: self.login.clone(),
             buffers: LazyBuffers::new(details.config.input_buffer_size(), details.config.output_buffer_size()),
             output,
             written: Mutex::new(written),
@@ -150,6 +170,7 @@ impl Connector for Ssh {
 #[derive(Debug)]
 struct Tunnel {
     child: Child,
+    login: Login,
     buffers: LazyBuffers,
     output: SyncSender<Vec<u8>>,
     written: Mutex<Receiver<()>>,
@@ -172,7 +193,7 @@ impl Tunnel {
             RecvTimeoutError::Timeout => Error::Timeout(timeout.reason),
             RecvTimeoutError::Disconnected => {
                 let cause = self.cause.lock().recv_timeout(MESSAGE_TIMEOUT);
-                Error::Other(Box::new(cause.unwrap_or(SshError::Ended)))
+                Error::Other(Box::new(cause.unwrap_or(SshError::Ended).on_way_to(&self.login)))
             }
         })
     }

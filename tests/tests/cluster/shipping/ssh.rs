@@ -136,6 +136,16 @@ async fn a_large_deploy_through_a_jump_host_asks_for_its_passphrase_once() {
         Said::by(&mut deploy).await.ok("sent 20.0 MiB");
         assert_eq!(read("asked").lines().count(), 1, "{host}: {}", read("asked"));
     }
+
+    let deaf = tokio::net::TcpSocket::new_v4().unwrap();
+    deaf.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let port = deaf.local_addr().unwrap().port();
+    let down = format!("Host down\nProxyCommand ssh -W 127.0.0.1:{port} play\n");
+    desk.write("ssh_config", down + &read("ssh_config"));
+    let mut status = desk.command("status --ops ssh://down");
+    Said::by(status.env("PATH", desk.path("bin")))
+        .await
+        .fails("the jump host does not forward");
 }
 
 #[tokio::test(flavor = "multi_thread")]
