@@ -115,15 +115,16 @@ impl Players {
         Ok((changed_ms, unanswered))
     }
 
-    /// Ends a ban or a mute, if there is one.
-    pub(crate) async fn lift(&self, player: PlayerId, kind: SanctionKind) -> Result<(), Refusal> {
+    /// Ends a ban or a mute, if there is one. Returns the nodes that have not confirmed the end of a ban.
+    pub(crate) async fn lift(&self, player: PlayerId, kind: SanctionKind) -> Result<Vec<String>, Refusal> {
         self.find(player).await?;
         let lifted = stored(self.store().lift((player, kind), REFRESH_MS).await)?;
         if let (Some(changed_ms), SanctionKind::Ban) = (lifted, kind) {
             let (reason, until_ms) = (String::new(), Some(0));
-            self.announce(player, changed_ms, Access::Banned { reason, until_ms })
-                .await;
+            let access = Access::Banned { reason, until_ms };
+            let unanswered = self.announce(player, changed_ms, access).await;
             self.settle_ban(player).await;
+            return Ok(unanswered);
         } else if let Some(changed_ms) = lifted {
             let over = Sanction {
                 reason: String::new(),
@@ -133,7 +134,7 @@ impl Players {
             self.remember_mute(player, over, changed_ms);
             self.tell_position().await;
         }
-        Ok(())
+        Ok(Vec::new())
     }
 
     /// Takes a player's scores out of the rankings, or puts them back. If that fails, the upkeep of leaderboards does it.

@@ -19,6 +19,7 @@ pub(super) use self::of_modder::NotForThisToken;
 use self::project::Project;
 use super::matches::upgrade_to_release;
 use super::module::signing_key;
+use crate::partial;
 
 /// The options that only a new release has.
 const OF_A_BUILD: [&str; 6] = ["modules", "page", "no_page", "config", "sources", "dry_run"];
@@ -78,7 +79,7 @@ impl Deploy {
             } else {
                 format!("release {number} is removed")
             });
-            return Ok(ExitCode::SUCCESS);
+            return partial::applied(&answer, "its files may be served").map(|()| ExitCode::SUCCESS);
         }
         let interrupt = Interrupt::listen()?;
         if !self.rollback {

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use anyhow::ensure;
+use serde_json::Value;
 
 /// So many things are named. `--json` has all.
 pub(crate) const NAMED_MAX: usize = 20;
@@ -20,6 +21,18 @@ pub(crate) fn confirmed(unanswered: &[String], what: &str) -> anyhow::Result<()>
     ensure!(
         unanswered.is_empty(),
         "no answer from {nodes}: {what}. See `rookery status`, and run this again"
+    );
+    Ok(())
+}
+
+/// Fails if an answer names nodes that have not confirmed a stored change. Repeating such a command would not ask them again.
+pub(crate) fn applied(answer: &Value, meanwhile: &str) -> anyhow::Result<()> {
+    let unanswered = answer["unanswered"].as_array().into_iter().flatten();
+    let unanswered = Vec::from_iter(unanswered.filter_map(Value::as_str));
+    ensure!(
+        unanswered.is_empty(),
+        "no answer from {}: the change is stored, but {meanwhile} until it is read there. See `rookery status`",
+        named(&unanswered)
     );
     Ok(())
 }

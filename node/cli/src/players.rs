@@ -257,7 +257,8 @@ fn impose(imposing: Imposing, route: &str, state: &str) -> anyhow::Result<ExitCo
 
 fn lift(who: &Who, route: &str, state: &str) -> anyhow::Result<ExitCode> {
     let answer: Value = who.ops.client()?.delete(&who.path(route))?;
-    print(&who.ops, &answer, format!("{} is not {state} now", who.player))
+    let code = print(&who.ops, &answer, format!("{} is not {state} now", who.player))?;
+    partial::applied(&answer, "the player may be refused").map(|()| code)
 }
 
 fn export(who: &Who, out: Option<&Path>) -> anyhow::Result<ExitCode> {

@@ -115,8 +115,8 @@ impl Deployer {
         self.write(blocking(move || batch::read(body)).await?).await
     }
 
-    /// Removes a release that is not active, and returns when the nodes no longer serve its files.
-    pub async fn remove(&self, number: u64) -> Result<(), Refusal> {
+    /// Removes a release that is not active, and waits until the nodes no longer serve its files. Returns those that have not confirmed it.
+    pub async fn remove(&self, number: u64) -> Result<Vec<String>, Refusal> {
         loop {
             let catalog = self.releases.read().await?;
             if catalog.get(number).is_none() {
@@ -136,9 +136,9 @@ impl Deployer {
                 .await;
             if removed.map_err(|error| unavailable(&error))? {
                 tracing::info!(number, "a release was removed");
-                self.nodes.load().await;
+                let unanswered = self.nodes.unconfirmed().await;
                 self.sweep_due.notify_one();
-                return Ok(());
+                return Ok(unanswered);
             }
         }
     }

@@ -70,6 +70,15 @@ impl Nodes {
             .collect()
     }
 
+    /// Has all nodes load the releases, and returns those that have not confirmed it.
+    pub(crate) async fn unconfirmed(&self) -> Vec<String> {
+        let answers = self.ask(self.live(), &PeerRequest::LoadReleases, LOADED_WITHIN).await;
+        let silent = answers
+            .into_iter()
+            .filter(|(_, answer)| !matches!(answer, Ok(PeerAnswer::ReleasesLoaded(_))));
+        silent.map(|(node, _)| node.to_string()).collect()
+    }
+
     /// Nodes that die meanwhile are left out of the answers.
     async fn ask(
         &self,

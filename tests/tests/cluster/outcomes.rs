@@ -87,7 +87,13 @@ async fn lists_name_the_node_whose_part_they_lack_and_orders_about_a_player_fail
         cluster.node(1).guest(Encoding::Json).await,
         cluster.node(1).guest(Encoding::Json).await,
     );
-    let (ana, ben) = (ana.player(), ben.player());
+    let cem = cluster.node(1).guest(Encoding::Json).await;
+    let (ana, ben, cem) = (ana.player(), ben.player(), cem.player());
+    command(&cluster, 0, &format!("player ban {cem} --reason spam")).await;
+    for version in ["2.0.0", "3.0.0"] {
+        std::fs::write(cluster.dir().join("tape.wasm"), tape(version).component()).unwrap();
+        ends_with(&cluster, "deploy tape.wasm --force", 0, &[]).await;
+    }
     let routes =
         format!("cluster matches matches/{id}/logs trouble modules worlds mods/ana mods/ana/log players/{ana}");
     for route in routes.split(' ') {
@@ -113,6 +119,8 @@ async fn lists_name_the_node_whose_part_they_lack_and_orders_about_a_player_fail
         (format!("player disconnect {ana}"), 1),
         (format!("player ban {ana} --reason spam"), 1),
         (format!("player erase {ben}"), 1),
+        (format!("player unban {cem}"), 1),
+        ("deploy --remove 1".to_owned(), 1),
     ];
     let warning = format!("no answer from {name}");
     let lines = lines

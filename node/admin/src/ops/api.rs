@@ -101,6 +101,14 @@ pub(super) struct HungUp(pub(super) CancellationToken);
 #[derive(Debug, Clone, Copy, Serialize, JsonSchema)]
 pub(super) struct Done {}
 
+/// The answer to a change that is stored, and that each node has to apply.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub(super) struct Announced {
+    /// The nodes that have not confirmed it. They apply it when they read it in the database.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) unanswered: Vec<String>,
+}
+
 pub(super) type Shape = fn(&mut SchemaGenerator) -> Schema;
 
 /// The body of a request or an answer.

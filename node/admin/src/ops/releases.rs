@@ -16,7 +16,7 @@ use rookery_releases::wire::{
 };
 use serde::de::DeserializeOwned;
 
-use super::api::{Api, Author, BYTES, Class, Done, HungUp, Route};
+use super::api::{Announced, Api, Author, BYTES, Class, Done, HungUp, Route};
 use super::failure::{Answer, Failure};
 use super::operations::Operations;
 use super::request::{Node, read};
@@ -66,7 +66,7 @@ pub(super) fn api<O: Operations>() -> Api<O> {
             roll_back::<O>,
         )
         .route(
-            route(Method::DELETE, "/v1/releases/{number}", "Removes an inactive release"),
+            route(Method::DELETE, "/v1/releases/{number}", "Removes an inactive release").answer::<Announced>(),
             remove::<O>,
         )
         .merge(upgrades::api())
@@ -122,10 +122,10 @@ async fn roll_back<O: Operations>(
     Ok(Json(node.deployer()?.roll_back(request, &hung_up).await?))
 }
 
-async fn remove<O: Operations>(State(node): Node<O>, number: Result<Path<u64>, PathRejection>) -> Answer<Done> {
+async fn remove<O: Operations>(State(node): Node<O>, number: Result<Path<u64>, PathRejection>) -> Answer<Announced> {
     let Path(number) = number?;
-    node.deployer()?.remove(number).await?;
-    Ok(Json(Done {}))
+    let unanswered = node.deployer()?.remove(number).await?;
+    Ok(Json(Announced { unanswered }))
 }
 
 /// Parses a body of megabytes on a thread that serves no players.

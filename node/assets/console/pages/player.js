@@ -162,7 +162,9 @@ function actions(player) {
   const toggle = (kind) => {
     const title = kind === "ban" ? "Ban" : "Mute";
     if (player[kind])
-      return button("moderate", `Lift the ${kind}`, () => call("DELETE", `${route}/${kind}`).then(() => `The ${kind} is lifted.`));
+      return button("moderate", `Lift the ${kind}`, async () =>
+        confirmed(await call("DELETE", `${route}/${kind}`), `The ${kind} is lifted`, "the player may still be refused there"),
+      );
     return button("moderate", title, () => impose(route, name, title), kind === "ban" ? "danger" : undefined);
   };
   return [
@@ -264,9 +266,10 @@ function erase(route, name) {
  * Returns the outcome of an order as a sentence, or throws if a node has not confirmed it.
  * @param {unknown} answer
  * @param {string} outcome
+ * @param {string} meanwhile
  */
-function confirmed(answer, outcome) {
+function confirmed(answer, outcome, meanwhile = "sessions there may go on") {
   const { unanswered } = /** @type {Api.Partial} */ (answer);
-  if (unanswered) throw new Error(`${outcome}, but there is no answer from ${unanswered.join(", ")}: sessions there may go on`);
+  if (unanswered) throw new Error(`${outcome}, but there is no answer from ${unanswered.join(", ")}: ${meanwhile}`);
   return `${outcome}.`;
 }

@@ -11,7 +11,7 @@ use rookery_store::{Sanction, SanctionKind};
 
 use super::view::{DisconnectRequest, Disconnected, Imposed, Moment, SanctionRequest};
 use super::{Id, bad, named, sanction};
-use crate::ops::api::{Api, Author, Class, Done, Route};
+use crate::ops::api::{Announced, Api, Author, Class, Route};
 use crate::ops::failure::Answer;
 use crate::ops::operations::Operations;
 use crate::ops::request::{Node, read};
@@ -55,7 +55,7 @@ pub(super) fn api<O: Operations>() -> Api<O> {
                 },
             )
             .route(
-                Route::new(Method::DELETE, path, Class::Moderate, lifts),
+                Route::new(Method::DELETE, path, Class::Moderate, lifts).answer::<Announced>(),
                 move |node: Node<O>, id: Id| lift(kind, node, id),
             );
     }
@@ -86,10 +86,10 @@ async fn impose<O: Operations>(
     }))
 }
 
-async fn lift<O: Operations>(kind: SanctionKind, State(node): Node<O>, id: Id) -> Answer<Done> {
+async fn lift<O: Operations>(kind: SanctionKind, State(node): Node<O>, id: Id) -> Answer<Announced> {
     let (players, player) = named(&*node, id)?;
-    players.lift(player, kind).await?;
-    Ok(Json(Done {}))
+    let unanswered = players.lift(player, kind).await?;
+    Ok(Json(Announced { unanswered }))
 }
 
 async fn disconnect<O: Operations>(State(node): Node<O>, id: Id, body: Body) -> Answer<Disconnected> {
