@@ -19,9 +19,28 @@ const LEFT_MAX: u32 = 1_000;
 const KEPT_FROM_SLEEPERS: i64 = 1_000;
 const KEPT_FOR_TIMES: u32 = 50;
 
-/// The last count of missed upgrades unless that has failed, and until when it is used.
+/// The last count of missed upgrades.
 #[derive(Default)]
-pub(super) struct MissedCount(parking_lot::Mutex<(Option<Vec<MissedUpgrade>>, Option<Instant>)>);
+pub(super) struct MissedCount(parking_lot::Mutex<Kept>);
+
+#[derive(Default)]
+struct Kept {
+    count: Option<Vec<MissedUpgrade>>,
+    until: Option<Instant>,
+    has_failed: bool,
+}
+
+impl Kept {
+    /// Takes the outcome of counting, and returns it. The last count stands in after one failure, so that one slow answer is not
+    /// reported for minutes.
+    fn renew(&mut self, counted: Option<Vec<MissedUpgrade>>) -> Option<Vec<MissedUpgrade>> {
+        let had_failed = std::mem::replace(&mut self.has_failed, counted.is_none());
+        if counted.is_some() || had_failed {
+            self.count.clone_from(&counted);
+        }
+        counted
+    }
+}
 
 impl Operator {
     /// The answer to an order that has found so many sleepers of another version.
@@ -82,17 +101,17 @@ impl Operator {
         if self.parts.member.impairment().is_some() {
             return None;
         }
-        let (began, kept_until) = (Instant::now(), self.missed.0.lock().1);
-        if kept_until.is_none_or(|until| until <= began) {
+        let (began, kept_until) = (Instant::now(), self.missed.0.lock().until);
+        let missed = if kept_until.is_none_or(|until| until <= began) {
             // Consoles ask every two seconds, and the count reads every sleeper of an older version.
             let counted = tokio::time::timeout(2 * VIEW_TIMEOUT, self.parts.context.store().missed_upgrades()).await;
             let (mut kept, took) = (self.missed.0.lock(), began.elapsed());
             let is_costly = self.parts.context.metrics().matches_sleeping.get() >= KEPT_FROM_SLEEPERS;
-            kept.1 = is_costly.then(|| began + took * KEPT_FOR_TIMES);
-            // After a failure the last count stands in until the next, so that one slow answer is not reported for minutes.
-            kept.0 = Some(counted.ok()?.ok()?);
-        }
-        let missed = self.missed.0.lock().0.clone()?;
+            kept.until = is_costly.then(|| began + took * KEPT_FOR_TIMES);
+            kept.renew(counted.ok().and_then(Result::ok))?
+        } else {
+            self.missed.0.lock().count.clone()?
+        };
         let affected = |MissedUpgrade { module, count, example }| AffectedMatches {
             why: format!(
                 "the upgrade has failed or has not come yet; `rookery match show` says why, and `rookery match upgrade --all --module {module}` tries again"
@@ -102,5 +121,19 @@ impl Operator {
             example,
         };
         Some(missed.into_iter().map(affected).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_count_outlasts_one_failure_but_not_two() {
+        let mut kept = Kept::default();
+        for (is_counted, is_kept) in [(true, true), (false, true), (true, true), (false, true), (false, false)] {
+            assert_eq!(kept.renew(is_counted.then(Vec::new)).is_some(), is_counted);
+            assert_eq!(kept.count.is_some(), is_kept);
+        }
     }
 }
