@@ -27,8 +27,8 @@ pub enum SweepOutcome {
 const NOTIFY_WITHIN_MS: u64 = 3_600_000;
 
 /// Tickets of a queue (of all queues if it is null) that have expired or whose match has ended. A seat in a running match is reserved
-/// from when the ticket was sent there, and is gone if that match ends or goes back to an older state. Requeues come first, since the
-/// tickets that are spared after a pause may fill the page.
+/// from when the ticket was sent there, and is gone if that match ends or goes back to an older state. The tickets that are spared after a
+/// pause come last, since they may fill the page.
 macro_rules! due {
     () => {
         "select t.id, t.player, t.party, t.state, m.status,
@@ -47,7 +47,8 @@ macro_rules! due {
                       or (m.status = 'running'
                           and case when t.backfill_match = t.match_id then t.matched_at else m.started_at end
                               + $2 + $3 <= c.now_ms))))
-         order by unseated desc, case when m.status in ('failed', 'lost') then 0 else 1 end, t.id limit 1000"
+         order by unseated desc, case when m.status in ('failed', 'lost') then 0 else 1 end, since_ms nulls first, t.id
+         limit 1000"
     };
 }
 
