@@ -50,7 +50,7 @@ pub(super) enum SshError {
     NotForwarded(String),
     /// OpenSSH words a failure of the jump host as it does one of the server.
     #[error(
-        "{listener} cannot be reached: the jump host does not forward to the server, the server does not forward to that address, or no node listens there; try `ssh` itself to see which"
+        "{listener} cannot be reached: the jump host or proxy does not reach the server, the server forbids forwarding, or no node listens there; try `ssh` itself, and check the operators' port as in ssh://HOST/7712"
     )]
     NotJumped { listener: String, is_forbidden: bool },
     #[error("ssh has ended without an answer")]

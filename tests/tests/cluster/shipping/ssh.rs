@@ -145,7 +145,7 @@ async fn a_large_deploy_through_a_jump_host_asks_for_its_passphrase_once() {
     let mut status = desk.command("status --ops ssh://down");
     Said::by(status.env("PATH", desk.path("bin")))
         .await
-        .fails("the jump host does not forward");
+        .fails("the jump host or proxy does not reach");
 }
 
 #[tokio::test(flavor = "multi_thread")]
