@@ -72,11 +72,14 @@ impl Nodes {
 
     /// Has all nodes load the releases, and returns those that have not confirmed it.
     pub(crate) async fn unconfirmed(&self) -> Vec<String> {
-        let answers = self.ask(self.live(), &PeerRequest::LoadReleases, LOADED_WITHIN).await;
-        let silent = answers
-            .into_iter()
-            .filter(|(_, answer)| !matches!(answer, Ok(PeerAnswer::ReleasesLoaded(_))));
-        silent.map(|(node, _)| node.to_string()).collect()
+        // A node that is given up meanwhile may only be cut off.
+        let mut left = self.live();
+        for (node, answer) in self.ask(left.clone(), &PeerRequest::LoadReleases, LOADED_WITHIN).await {
+            if matches!(answer, Ok(PeerAnswer::ReleasesLoaded(_))) {
+                left.retain(|other| *other != node);
+            }
+        }
+        left.iter().map(NodeName::to_string).collect()
     }
 
     /// Nodes that die meanwhile are left out of the answers.
