@@ -138,7 +138,9 @@ async fn a_pulse_never_deadlocks_with_the_dropping_of_a_foreign_key() {
     let place = Place::postgres().await;
     let store = place.open().await;
     let mut restore = PgConnection::connect(&place.url).await.unwrap();
-    let keys = "select conrelid::regclass::text, confrelid::regclass::text from pg_constraint where contype = 'f'";
+    // The other schemas are those of other tests.
+    let keys = "select conrelid::regclass::text, confrelid::regclass::text from pg_constraint
+                where contype = 'f' and connamespace = current_schema()::regnamespace";
     let keys: Vec<(String, String)> = sqlx::query_as(keys).fetch_all(&mut restore).await.unwrap();
     let mut held_up = 0;
     for (table, referred) in keys {
