@@ -163,7 +163,7 @@ async function commands({ stage: { check }, author }) {
       const said = await author.run(`cd ${game} && npm test && ${TSC} && npx rookery build --server https://play.example.net`);
       const files = readdirSync(path.join(author.home, game, "dist"));
       const isBuilt = files.some((file) => /^main-[0-9a-f]{16}\.js$/.test(file)) && !files.some((file) => /match|\.ts\b/.test(file));
-      expect(said.includes(`${game === "gems" ? 8 : 3} passed`) && isBuilt, `${said} ${files}`);
+      expect(said.includes(`${{ racers: 3, boxes: 4, gems: 8 }[game]} passed`) && isBuilt, `${said} ${files}`);
     });
   }
   await check("a test that fails, and an input of the wrong type, are found", async () => {

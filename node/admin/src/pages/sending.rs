@@ -1,5 +1,5 @@
 //! Answers a request for one file of a game's page, wherever that is stored: with its encoding, its entity tag, a range, and the game's
-//! headers. [`packing`](super::packing) decides the encoding, and [`copies`](super::copies) compresses.
+//! headers. [`packing`] decides the encoding, and [`copies`](super::copies) compresses.
 //!
 //! Invariant: two answers with the same entity tag have the same content, encoding and added headers.
 
