@@ -13,7 +13,7 @@ export const PAGE_LEN = 50;
 const TONES = {
   good: ["ready", "running", "online", "applied", "current", "kept", "live"],
   warn: ["joining", "draining", "leaving", "suspect", "starting", "moving", "parked", "waits", "refused", "muted", "warn", "watched"],
-  bad: ["dead", "failed", "lost", "missing", "offline", "banned", "error", "expired", "returned", "stuck", "suspended"],
+  bad: ["dead", "failed", "lost", "missing", "offline", "banned", "error", "expired", "returned", "stuck", "suspended", "unready"],
 };
 
 /**

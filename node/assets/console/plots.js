@@ -71,11 +71,13 @@ function figures({ now, every_ms, samples }) {
       h("svg", { ...frame, onpointermove: point, onpointerleave: point }, paths, x < 1000 && h("line", { x1: x, x2: x, y2: 100 })),
     );
   });
+  const moment = pointer.share < 1 ? `at ${time(at)}` : "now";
+  const summed = `${pointed.filter(Boolean).length} of ${nodes.length}`;
   const legend = h(
     "div.legend",
     {},
     nodes.map(([name], index) => h("span", { class: `series-${index % COLOURS}` }, name)),
-    h("p.quiet", {}, `From ${time(now - span)} to now. The numbers are sums of all nodes ${pointer.share < 1 ? `at ${time(at)}` : "now"}.`),
+    h("p.quiet", {}, `From ${time(now - span)} to now. The numbers are sums ${moment}, of the nodes that stored figures: ${summed}.`),
   );
   return [h("div.plots", {}, plotted, legend), h("details", {}, h("summary", {}, "As a table"), peaks(nodes, sampleAt))];
 }

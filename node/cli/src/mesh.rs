@@ -255,6 +255,14 @@ fn silent_lines(silent: &[SilentView]) -> Vec<String> {
     silent.iter().map(line).chain(remedy).collect()
 }
 
+/// A node stays `ready` in the mesh while it fails `/readyz`. Trouble of the store that all nodes share does not fail that.
+fn shown_state(node: &NodeView) -> &str {
+    match &node.why {
+        Some(why) if node.state == "ready" && !why.starts_with("the store") => "unready",
+        _ => &node.state,
+    }
+}
+
 /// The table of nodes. Without `verbose` and regions it has 80 columns, as long as names have at most 24 characters.
 fn nodes_table(nodes: &[NodeView], verbose: bool) -> String {
     let mut header = vec!["NODE", "STATE", "FOR", "VERSION", "SESSIONS", "MATCHES", "RTT MS"];
@@ -279,7 +287,7 @@ fn nodes_table(nodes: &[NodeView], verbose: bool) -> String {
         let reported = |count: u64| or_dash(node.answered.then_some(count));
         let mut row = vec![
             node.name.clone(),
-            node.state.clone(),
+            shown_state(node).into(),
             or_dash(node.since_ms.map(short)),
             node.version.clone(),
             reported(node.sessions),

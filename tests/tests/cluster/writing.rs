@@ -180,6 +180,8 @@ async fn a_node_is_not_ready_only_while_it_alone_cannot_write_and_its_players_pl
         said.contains("node-2: it cannot write") && said.contains("store.url"),
         "{said}"
     );
+    let unready = Vec::from_iter(said.lines().filter(|line| line.contains(" unready ")));
+    assert!(matches!(unready[..], [line] if line.starts_with("node-2")), "{said}");
     for sample in [DOWN_HERE, &fault("unreachable")] {
         assert_eq!(
             [well.ops().metric(sample).await, cut.ops().metric(sample).await],

@@ -33,10 +33,18 @@ function problems(cluster) {
   return lines.length > 0 && card("What is wrong", h("div.stack.tight", {}, lines));
 }
 
+/**
+ * A node stays `ready` in the mesh while it fails `/readyz`. Trouble of the store that all nodes share does not fail that.
+ * @param {Api.ClusterNode} node
+ */
+function shownState({ state, why }) {
+  return state === "ready" && why && !why.startsWith("the store") ? "unready" : state;
+}
+
 /** @param {Api.Cluster} cluster */
 function totals({ nodes, players, sessions, resting }) {
   const figures = [
-    ["Nodes ready", `${nodes.filter(({ state }) => state === "ready").length} of ${nodes.length}`],
+    ["Nodes ready", `${nodes.filter((node) => shownState(node) === "ready").length} of ${nodes.length}`],
     ["Players online", number(players)],
     ["Sessions", number(sessions)],
     ["Live matches", number(nodes.reduce((sum, node) => sum + node.matches, 0))],
@@ -54,7 +62,7 @@ function nodes({ nodes, leader, local }) {
   const hasPlaces = nodes.some((node) => node.region || node.zone);
   return table(nodes, (node) => `${node.name} ${node.generation}`, [
     ["Node", (node) => [h("strong", {}, node.name), " ", quiet(roles(node))], "wide"],
-    ["State", (node) => [badge(node.state), node.since_ms !== undefined && quiet(` for ${duration(node.since_ms)}`)]],
+    ["State", (node) => [badge(shownState(node)), node.since_ms !== undefined && quiet(` for ${duration(node.since_ms)}`)]],
     ["Sessions", (node) => (node.answered ? number(node.sessions) : "?"), "number"],
     ["Matches", (node) => (node.answered ? number(node.matches) : "?"), "number"],
     ["Round trip", (node) => node.rtt_ms !== null && `${node.rtt_ms.toFixed(1)} ms`, "number"],
