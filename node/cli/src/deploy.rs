@@ -169,16 +169,13 @@ impl Deploy {
             answer["upgrade"] = json!(upgrade.as_ref().ok());
             say(pretty(&answer));
         }
-        let remedy = match self.rollback {
-            true => "`rookery match upgrade --all` at an operators' listener does the rest",
-            false
-                if upgrade
-                    .as_ref()
-                    .is_ok_and(|upgrade| upgrade.as_ref().is_some_and(|upgrade| upgrade.has_failures())) =>
-            {
+        let remedy = match (self.rollback, &upgrade) {
+            (true, _) => "`rookery match upgrade --all` at an operators' listener does the rest",
+            (false, Ok(Some(upgrade))) if upgrade.has_failures() => {
                 "deploy a corrected version with --upgrade, or go back with --rollback --upgrade"
             }
-            false => "deploy again with --upgrade, or go back with --rollback --upgrade",
+            (false, Ok(Some(upgrade))) if upgrade.is_stuck() => "the lines above say what they need",
+            (false, _) => "deploy again with --upgrade, or go back with --rollback --upgrade",
         };
         let unfinished = || format!("release {number} is active, but not all matches are upgraded; {remedy}");
         ensure!(

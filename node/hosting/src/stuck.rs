@@ -62,6 +62,12 @@ impl Stuck {
 
 /// The cause, and the way out.
 fn explained(refusal: &Refusal) -> String {
+    if let Some(digest) = refusal.details.get("missing").and_then(|digest| digest.as_str()) {
+        return format!(
+            "no module with digest {digest} is published; publish that version again, or give it up with `rookery match end`. \
+             A match with a saved state can also go on from that, with `rookery match upgrade --force`"
+        );
+    }
     let reason = refusal.details.get("reason").and_then(|reason| reason.as_str());
     let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
     let cure = match refusal.code {

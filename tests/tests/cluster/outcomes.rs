@@ -151,6 +151,7 @@ async fn matches_that_cannot_be_resumed_are_in_the_status_with_their_cause_and_f
 
     let status = status_has(&cluster, &format!("parked, and cannot be resumed: match {id} of tape")).await;
     assert!(status.contains("publish that version again"), "{status}");
+    assert!(!status.contains("publish the same build again"), "{status}");
     assert!(
         status.contains("world w is not online: zone a: it is parked"),
         "{status}"
@@ -171,7 +172,7 @@ async fn matches_that_cannot_be_resumed_are_in_the_status_with_their_cause_and_f
         &cluster,
         "match upgrade --all --wait 0s",
         1,
-        &[&format!("match {id} keeps its version")],
+        &[&format!("match {id} keeps its version"), "say what they need"],
     )
     .await;
     assert_eq!(cluster.ops(0).match_view(&other).await["version"], "3.0.0");

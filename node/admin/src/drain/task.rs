@@ -119,7 +119,7 @@ async fn drain(context: &NodeContext, member: &LocalMember, hub: &Hub, within: D
                     tracing::info!(
                         sessions = facts.sessions.len(),
                         matches = hub.matches().executor().owned(),
-                        "drained: the node stops"
+                        "the drain is over: the node stops, and parks what is left"
                     );
                     // A move that is cut short would leave its match frozen.
                     moving.detach_all();

@@ -92,6 +92,11 @@ impl Outcome {
     pub(crate) fn has_failures(&self) -> bool {
         !self.failed.is_empty()
     }
+
+    /// Whether the matches that are left would be left by another run, too.
+    pub(crate) fn is_stuck(&self) -> bool {
+        !self.unreached.is_empty() && self.unreached.iter().all(|left| left.stuck)
+    }
 }
 
 impl fmt::Display for Outcome {
@@ -157,6 +162,8 @@ pub(super) fn run(command: &Upgrade) -> anyhow::Result<ExitCode> {
             "rookery: stopped at a failure. Publish a mended version, or go back with `rookery module rollback NAME`, and run this \
              again; --max-failures passes over some"
         );
+    } else if outcome.is_stuck() {
+        eprintln!("rookery: not all matches are upgraded; the lines above say what they need");
     } else if outcome.left > 0 {
         eprintln!("rookery: not all matches are upgraded; run this again for the rest");
     }
@@ -389,7 +396,10 @@ impl Rollout<'_> {
                     upgraded.push((view.id, Some(view.usage.as_ref().map_or(0, |usage| usage.events))));
                 }
                 Err(OpsError::Refused(refusal)) if refusal.code == ErrorCode::MatchClosed => {
-                    _ = self.ended.insert(view.id)
+                    if self.view(view.id).is_ok_and(|now| now.status == "lost") {
+                        eprintln!("warning: match {} was lost with its node {}", view.id, view.owner);
+                    }
+                    self.ended.insert(view.id);
                 }
                 Err(OpsError::Refused(_)) if self.view(view.id)?.status == "ended" => _ = self.ended.insert(view.id),
                 Err(error @ OpsError::Refused(_)) if ["parked", "sleeping"].contains(&&*view.status) => {
