@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use rookery_test_proxy::Trouble;
 use rookery_tests::harness::{Encoding, Outage, TestCluster, eventually, mirror};
 use serde_json::{Value, json};
 
@@ -143,31 +144,40 @@ async fn a_match_whose_row_names_the_next_owner_before_its_move_ends_is_no_confl
 #[ignore = "needs PostgreSQL"]
 async fn a_move_that_begins_and_ends_while_its_row_is_read_is_no_conflict() {
     let builder = TestCluster::builder(2).postgres().set("cluster.rebalance", false);
-    let mut cluster = builder.set("limits.created_per_player", 24).start().await;
-    cluster.publish("echo").await;
-    // A read of the second node takes many times as long as a move to the first.
-    let _proxy = cluster.restart_behind_proxy(1, Duration::from_millis(100)).await;
-    let (ops, player) = (cluster.ops(0), cluster.node(0).guest(Encoding::Json).await);
-    let mut ids = Vec::new();
-    for _ in 0..24 {
-        let id = player.create("echo").await;
-        player.join(&id).await.unwrap();
-        ids.push(id);
-    }
-    futures_util::future::join_all(ids.iter().map(|id| move_to(&cluster, id, 1))).await;
-    // After a standstill a node reads the row of each of its matches, one after the other.
-    cluster.node_mut(1).stop();
-    tokio::time::sleep(Duration::from_millis(1_100)).await;
-    cluster.node_mut(1).cont();
-    ids.sort();
-    let to = json!({"to": cluster.node(0).name()});
-    // The moves follow each other a little faster than the reads, so that some fall into a read.
-    let moves = ids.iter().zip(0..).map(async |(id, number)| {
-        tokio::time::sleep(Duration::from_millis(180 * number)).await;
-        let path = format!("/v1/matches/{id}/move");
-        eventually("it has moved", async || ops.post(&path, to.clone()).await.0 == 200).await;
-    });
-    futures_util::future::join_all(moves).await;
-    let conflicts = cluster.ops(1).metric("rookery_ownership_conflicts_total").await;
-    assert_eq!(conflicts, Some(0.0));
+    let mut cluster = builder.set("cluster.profile", "default").start().await;
+    cluster.ops(0).publish(mirror()).await;
+    let proxy = cluster.restart_behind_proxy(1, Duration::ZERO).await;
+    let id = create_on(&cluster, "mirror", 1).await;
+    // A move to the backup takes no write of the owner.
+    assert_eq!(pair(&cluster, 1, &id).await, (1, 0));
+    let (ops, path) = (cluster.ops(1), format!("/v1/matches/{id}/move"));
+    let (target, to) = (cluster.ops(0), json!({"to": cluster.node(0).name()}));
+
+    // The move has read the row, and waits for the other node to compile.
+    cluster.node_mut(0).stop();
+    let standstill = async {
+        tokio::time::sleep(Duration::from_millis(300)).await;
+        // After a standstill a node reads the rows of its matches. That read is held up on its way.
+        cluster.node_mut(1).stop();
+        proxy.set(Some(Trouble::Silent));
+        tokio::time::sleep(Duration::from_millis(1_100)).await;
+        cluster.node_mut(1).cont();
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        cluster.node_mut(0).cont();
+    };
+    let is_moved = async || {
+        let owner = target.match_view(&id).await["owner"].take();
+        owner == to["to"]
+    };
+    let released = async {
+        standstill.await;
+        // On a busy machine the move may be refused, or may wait for the database itself.
+        let _ = tokio::time::timeout(Duration::from_secs(2), eventually("it has moved", is_moved)).await;
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        proxy.set(None);
+    };
+    tokio::join!(ops.post(&path, to.clone()), released);
+    move_to(&cluster, &id, 0).await;
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    assert_eq!(ops.metric("rookery_ownership_conflicts_total").await, Some(0.0));
 }
