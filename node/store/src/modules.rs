@@ -106,11 +106,11 @@ pub struct StoredModule {
     pub component: Bytes,
 }
 
-/// What a node keeps of a version, in order to write it again. Later releases read it from the node's disk.
+/// A node's copy of a module version, for a database that loses it. Later releases read it from the node's disk.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ModuleCopy {
     pub module: NewModule,
-    /// Those beside the module's own.
+    /// The version's signatures, other than the one in `module`.
     pub signatures: Vec<NewSignature>,
     pub published_at_ms: u64,
 }
@@ -340,7 +340,7 @@ impl Store {
         .await
     }
 
-    /// Those of these versions that are not stored.
+    /// Returns the digests for which no module version is stored.
     pub async fn missing_modules(&self, digests: &[Digest]) -> Result<Vec<Digest>, StoreError> {
         let rows = self.read("read_module", &STORED, vec![Arg::list(digests)]).await?;
         let stored = rows.iter().map(|row| row.parse("digest"));

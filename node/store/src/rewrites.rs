@@ -122,7 +122,7 @@ impl Store {
         Some((*self.inner.lost_at.lock())? + REWRITTEN_WITHIN).filter(|by| *by > Instant::now())
     }
 
-    /// Those of these players and families of tokens that the database lacks, although they were neither erased nor revoked.
+    /// Returns the given players and token families that the database lacks, although they were neither erased nor revoked.
     pub async fn lost_sign_ins(&self, shown: &[(PlayerId, Option<String>)]) -> Result<Vec<LostSignIn>, StoreError> {
         let lost = |row: &Row| {
             Ok(LostSignIn {

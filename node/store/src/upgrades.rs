@@ -1,4 +1,4 @@
-//! What the rows say of an upgrade of many matches: which are left, which have missed it, and which are owed it since they woke.
+//! Queries for an upgrade of many matches: the matches that are left, that have missed it, or that have woken and still await it.
 //!
 //! `sleeper_upgrades` has a module's last order under its name. Waking deletes the row by which a match is subject to that order, so
 //! the order is first copied under `@` and the match's id. That copy stays until the upgrade has an outcome.

@@ -27,7 +27,7 @@ struct Portable {
     by: Option<String>,
     state: Bytes,
     part: Bytes,
-    /// What the operator accepts with `--force`.
+    /// The risk that the operator accepts with `--force`.
     risk: Option<&'static str>,
 }
 
