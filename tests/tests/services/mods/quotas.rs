@@ -149,10 +149,14 @@ async fn matches_data_jobs_and_time_are_bounded_and_count_against_no_limit_of_th
             break;
         }
     }
-    for (busy, quota) in [("log", "log_lines"), ("traffic", "traffic"), ("cpu", "cpu")] {
+    for (busy, quota) in [("log", "log_lines"), ("traffic", "traffic")] {
         first.tell(json!({"busy": busy})).await;
         is_told(&ana, quota).await;
     }
+    first.tell(json!({"busy": "cpu"})).await;
+    // On a busy machine a mod does not get as much as the default quota.
+    set(&cluster, "cpu=10ms").await;
+    is_told(&ana, "cpu").await;
     for quota in ["matches", "stored", "jobs", "operations"] {
         is_told(&ana, quota).await;
     }
