@@ -170,11 +170,16 @@ impl Deploy {
             say(pretty(&answer));
         }
         let remedy = match (self.rollback, &upgrade) {
+            (true, Ok(Some(upgrade))) if upgrade.is_stuck() => {
+                "the lines above say what they need, and then `rookery match upgrade --all` at an operators' listener does the rest"
+            }
             (true, _) => "`rookery match upgrade --all` at an operators' listener does the rest",
             (false, Ok(Some(upgrade))) if upgrade.has_failures() => {
                 "deploy a corrected version with --upgrade, or go back with --rollback --upgrade"
             }
-            (false, Ok(Some(upgrade))) if upgrade.is_stuck() => "the lines above say what they need",
+            (false, Ok(Some(upgrade))) if upgrade.is_stuck() => {
+                "the lines above say what they need, and then deploy again with --upgrade"
+            }
             (false, _) => "deploy again with --upgrade, or go back with --rollback --upgrade",
         };
         let unfinished = || format!("release {number} is active, but not all matches are upgraded; {remedy}");

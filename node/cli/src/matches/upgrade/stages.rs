@@ -163,7 +163,7 @@ pub(super) fn run(command: &Upgrade) -> anyhow::Result<ExitCode> {
              again; --max-failures passes over some"
         );
     } else if outcome.is_stuck() {
-        eprintln!("rookery: not all matches are upgraded; the lines above say what they need");
+        eprintln!("rookery: not all matches are upgraded; the lines above say what they need, and then run this again");
     } else if outcome.left > 0 {
         eprintln!("rookery: not all matches are upgraded; run this again for the rest");
     }
@@ -396,8 +396,8 @@ impl Rollout<'_> {
                     upgraded.push((view.id, Some(view.usage.as_ref().map_or(0, |usage| usage.events))));
                 }
                 Err(OpsError::Refused(refusal)) if refusal.code == ErrorCode::MatchClosed => {
-                    if self.view(view.id).is_ok_and(|now| now.status == "lost") {
-                        eprintln!("warning: match {} was lost with its node {}", view.id, view.owner);
+                    if let Ok(now) = self.view(view.id) {
+                        warn_if_lost(&now);
                     }
                     self.ended.insert(view.id);
                 }
@@ -466,6 +466,7 @@ impl Rollout<'_> {
         for (id, since) in watched {
             let Some(event) = *since else { continue };
             let view = live.remove(id).map_or_else(|| self.view(*id), Ok)?;
+            warn_if_lost(&view);
             let fault = fault(&view, target.digest, event);
             if fault.is_some() || view.record.is_some() {
                 *since = None;
@@ -491,6 +492,12 @@ impl Rollout<'_> {
     fn fail(&mut self, id: MatchId, why: String) {
         eprintln!("match {id}: {why}");
         self.failed.insert(id, why);
+    }
+}
+
+fn warn_if_lost(view: &MatchView) {
+    if view.status == "lost" {
+        eprintln!("warning: match {} was lost with its node {}", view.id, view.owner);
     }
 }
 
