@@ -1,4 +1,4 @@
--- What a node reports with each renewal of its row, and what its witnesses say of it (ownership/src/quorum.rs).
+-- What a node reports with each renewal of its row, and what its witnesses say of it (node/ownership/src/quorum.rs).
 
 -- The number of the last renewal. A node that finds a lower one than it wrote knows that the database has lost writes.
 alter table nodes add column renewal bigint not null default 0;

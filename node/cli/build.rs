@@ -9,8 +9,8 @@ const SDK: [(&str, &str); 6] = [
     ("wasm-sdk/wit", "wit/"),
     ("wasm-sdk/derive/src", "derive/src/"),
     ("protocol/src", "protocol/src/"),
-    ("rules/src", "rules/src/"),
-    ("state/src", "state/src/"),
+    ("protocol/rules/src", "protocol/rules/src/"),
+    ("protocol/state/src", "protocol/state/src/"),
 ];
 
 /// What Godot and `rookery sdk` leave in the template when somebody works on it.
@@ -31,7 +31,7 @@ fn main() -> std::io::Result<()> {
         !is_left_out && (path.is_dir() || std::fs::read_to_string(path).is_ok())
     };
     list("godot_add_on.rs", &[("clients/godot/addons/rookery", "")], is_of_godot)?;
-    list("godot_template.rs", &[("typescript/templates/godot", "")], is_of_godot)
+    list("godot_template.rs", &[("wasm-sdk/typescript/templates/godot", "")], is_of_godot)
 }
 
 /// Writes a slice of the files below `folders`, each with its place and its text.

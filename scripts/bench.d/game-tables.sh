@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034,SC2154
-# The tables and limits of `scripts/bench game`. site/src/charts.mjs reads some of them by their headings.
+# The tables and limits of `scripts/bench game`. docs/site/src/charts.mjs reads some of them by their headings.
 
 # script_head TEXT SCENARIO: the head for `row`s that judge the script beside the others who have played. The caller's `contenders` and
 # `columns` are local.

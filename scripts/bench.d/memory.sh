@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154
 # What a node keeps in memory: with nothing on it, of matches that have ticked for minutes, and after ten minutes of traffic.
 
-# Longer than until the first base of a match that only ticks (`JOURNAL_BYTES_IDLE` in runtime/src/matches/history.rs).
+# Longer than until the first base of a match that only ticks (`JOURNAL_BYTES_IDLE` in node/runtime/src/matches/history.rs).
 scenario[matches-old]='idle --matches 2000 --module ticker'
 
 rss_kib() { awk '/^VmRSS/ { print $2 }' "/proc/$server/status"; }

@@ -8,7 +8,7 @@ peers_dir=${XDG_CACHE_HOME:-$HOME/.cache}/rookery/bench-peers
 
 # The runtimes come from npm too: one version for everybody, whatever the machine has.
 peer_node=node-linux-$(uname -m | sed 's/x86_64/x64/; s/aarch64/arm64/')
-peer_rapier=$(sed -n 's|.*"\(@dimforge/rapier2d\)": "\(.*\)".*|\1@\2|p' typescript/templates/physics/package.json)
+peer_rapier=$(sed -n 's|.*"\(@dimforge/rapier2d\)": "\(.*\)".*|\1@\2|p' wasm-sdk/typescript/templates/physics/package.json)
 declare -A peer_packages=(
     [node]="$peer_node@26 ws@8 express@5 @colyseus/core@0.18 @colyseus/ws-transport@0.18 esbuild@0.28 $peer_rapier"
     # Colyseus' transport for Bun is of the release before.

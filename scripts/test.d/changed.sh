@@ -41,32 +41,32 @@ select_changed() {
                 steps+=(unit cluster client table manual)
                 tested+=(rookery-protocol rookery-config rookery-base rookery-cli rookery-sdk)
                 ;;&
+            docs/site/src/packaged.mjs | docs/site/src/contents.mjs) steps+=(packages) ;;&
+            docs/site/* | examples/tutorial/* | tests/manual/* | scripts/site | scripts/checks/manual) steps+=(shell scripts manual) ;;
             docs/* | llms.txt) ;;
-            site/src/packaged.mjs | site/src/contents.mjs) steps+=(packages) ;;&
-            site/* | examples/tutorial/* | tests/manual/* | scripts/site | scripts/checks/manual) steps+=(shell scripts manual) ;;
             scripts/*/cache) steps+=(shell cache) ;;
             .github/*) steps+=(workflows) ;;
-            platform/*) steps+=(platform) ;;&
+            node/platform/*) steps+=(platform) ;;&
             scripts/release) steps+=(shell packages) ;;
             migrations/*) changed+=(rookery-database) ;;
-            rules/*) steps+=(guests) ;;&
+            protocol/rules/*) steps+=(guests) ;;&
             node/assets/*) changed+=(rookery-admin rookery-tools) ;;
             clients/typescript/*) steps+=(client probes lives realm operator) changed+=(rookery-tools) ;;
             clients/rust/*) steps+=(probes) ;;&
             tests/clients/*) steps+=(scripts probes csharp godot) ;;
             clients/csharp/*) steps+=(csharp) ;;
             # The binary embeds these.
-            clients/godot/addons/* | typescript/templates/godot/*) steps+=(scripts types godot packages) changed+=(rookery-cli) ;;
+            clients/godot/addons/* | wasm-sdk/typescript/templates/godot/*) steps+=(scripts types godot packages) changed+=(rookery-cli) ;;
             clients/godot/tests/generated/*) steps+=(godot) changed+=(rookery-tools) ;;
             clients/godot/* | tests/godot/* | scripts/checks/godot) steps+=(shell scripts godot) ;;
             clients/transcripts/*) steps+=(client csharp godot) changed+=(rookery-client) ;;
             scripts/checks/csharp | scripts/tools/unity-metas) steps+=(shell csharp) ;;
+            wasm-sdk/typescript/load/*) steps+=(client) ;;&
+            wasm-sdk/typescript/templates/zone/*) steps+=(realm) ;;&
+            wasm-sdk/typescript/load/* | wasm-sdk/typescript/templates/* | wasm-sdk/typescript/view/* | wasm-sdk/typescript/vite/*) steps+=(scripts types) changed+=(rookery-tools) ;;
+            wasm-sdk/typescript/compiler/*) changed+=(rookery-compiler) ;;
+            wasm-sdk/typescript/*) steps+=(scripts) changed+=(rookery-script) ;;
             examples/* | tests/guests/* | wasm-sdk/*) steps+=(guests rebuilt) changed+=(rookery-sdk rookery-runtime) ;;
-            typescript/load/*) steps+=(client) ;;&
-            typescript/templates/zone/*) steps+=(realm) ;;&
-            typescript/load/* | typescript/templates/* | typescript/view/* | typescript/vite/*) steps+=(scripts types) changed+=(rookery-tools) ;;
-            typescript/compiler/*) changed+=(rookery-compiler) ;;
-            typescript/*) steps+=(scripts) changed+=(rookery-script) ;;
             deploy/prometheus/*) steps+=(operator) ;;&
             deploy/kubernetes/*) steps+=(kubernetes) ;;&
             deploy/packages/* | tests/packages/online*) steps+=(online) ;;&
@@ -82,7 +82,7 @@ select_changed() {
             tests/world/operator*) steps+=(scripts operator) ;;
             tests/world/* | scripts/tools/world) steps+=(shell scripts world lives realm operator) ;;
             tests/browser/*) steps+=(browser csharp godot) ;;
-            fuzz/libfuzzer/* | scripts/fuzz) steps+=(fmt shell fuzz) ;;
+            tests/fuzz/libfuzzer/* | scripts/fuzz) steps+=(fmt shell fuzz) ;;
             scripts/dist*) steps+=(shell scripts) ;;
             scripts/bench*) steps+=(shell bench) ;;
             *)

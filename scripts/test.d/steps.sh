@@ -3,13 +3,13 @@
 
 step_fmt() {
     cargo fmt --all --check && cargo fmt --all --check --manifest-path examples/Cargo.toml &&
-        rustfmt --check --edition 2024 fuzz/libfuzzer/main.rs
+        rustfmt --check --edition 2024 tests/fuzz/libfuzzer/main.rs
 }
 
 # Every shell script but those that are older than this check.
 step_shell() {
-    local older='^(examples/languages/|typescript/engine/build|scripts/(build-modules|languages|package|wasm-target|with-postgres|checks/(browser|packages|table|templates)|tools/wasm-clang)$)'
-    git grep --untracked -lIE '^(#!/.*[/ ](ba)?sh$|# shellcheck shell=)' -- . ':!*.md' ':!fuzz/corpus' | grep -vE "$older" | xargs shellcheck --external-sources
+    local older='^(examples/languages/|wasm-sdk/typescript/engine/build|scripts/(build-modules|languages|package|wasm-target|with-postgres|checks/(browser|packages|table|templates)|tools/wasm-clang)$)'
+    git grep --untracked -lIE '^(#!/.*[/ ](ba)?sh$|# shellcheck shell=)' -- . ':!*.md' ':!tests/fuzz/corpus' | grep -vE "$older" | xargs shellcheck --external-sources
 }
 
 step_workflows() { actionlint .github/workflows/*.yml; }
@@ -49,17 +49,17 @@ step_guests() {
 # the templates are checked where they are projects, in the step `types`.
 step_scripts() {
     local tools=clients/typescript/node_modules/.bin
-    $tools/tsc -p typescript && $tools/tsc -p node/assets/console && $tools/tsc -p tests/clients || return
+    $tools/tsc -p wasm-sdk/typescript && $tools/tsc -p node/assets/console && $tools/tsc -p tests/clients || return
     npm --prefix tests/networks ci --silent --no-audit --no-fund --prefer-offline && $tools/tsc -p tests/networks || return
-    $tools/biome ci --error-on-warnings --config-path typescript/lint.jsonc \
-        typescript examples/languages/typescript tests/guests/{bank,door,keep,movers,parlour,prize,puppet,scene,sleeper,swarm,tally,terrain,wanderers} runtime/src/matches/machine/scripts/{compiled,resting.js} \
-        examples/tutorial site/src site/.vitepress/{config.mts,theme} tests/manual \
+    $tools/biome ci --error-on-warnings --config-path wasm-sdk/typescript/lint.jsonc \
+        wasm-sdk/typescript examples/languages/typescript tests/guests/{bank,door,keep,movers,parlour,prize,puppet,scene,sleeper,swarm,tally,terrain,wanderers} node/runtime/src/matches/machine/scripts/{compiled,resting.js} \
+        examples/tutorial docs/site/src docs/site/.vitepress/{config.mts,theme} tests/manual \
         scripts/dist.d scripts/peers/{game,watching} tests/browser/{datagrams,exports,mods,portal}.mjs tests/browser/exports tests/clients \
         tests/games tests/godot tests/launch tests/networks tests/openapi tests/packages tests/rig tests/world deploy/packages node/assets/console || return
     ! short_without 'scripts: building the engine from its sources' || return 0
-    typescript/engine/build "$target/engine.wasm" || return
-    cmp -s "$target/engine.wasm" typescript/engine/engine.wasm ||
-        remark 'the engine of scripts differs when it is built here: by another compiler, or typescript/engine/build is due'
+    wasm-sdk/typescript/engine/build "$target/engine.wasm" || return
+    cmp -s "$target/engine.wasm" wasm-sdk/typescript/engine/engine.wasm ||
+        remark 'the engine of scripts differs when it is built here: by another compiler, or wasm-sdk/typescript/engine/build is due'
 }
 
 # The types of each TypeScript template, as a new project.
@@ -67,7 +67,7 @@ step_types() (
     local tsc=$PWD/clients/typescript/node_modules/.bin/tsc work file template
     work=$(mktemp -d)
     trap 'rm -rf "$work"' EXIT
-    for file in "$PWD"/typescript/templates/*/match.ts; do
+    for file in "$PWD"/wasm-sdk/typescript/templates/*/match.ts; do
         template=$(basename "${file%/*}")
         echo "$template"
         cd "$work" && "$bin/rookery" new "my-$template" --lang ts --template "$template" > /dev/null && cd "my-$template" || return

@@ -8,7 +8,7 @@ import { freePort } from "../rig/addresses.mjs";
 import { ARRIVE_MS, eventually, expect, play, Tab } from "./stage.mjs";
 import { Workshop } from "./workshop.mjs";
 
-const ofCards = (file) => readFileSync(`typescript/templates/cards/${file}`);
+const ofCards = (file) => readFileSync(`wasm-sdk/typescript/templates/cards/${file}`);
 
 const FILES = {
   "match.ts": `import { data, State } from "./shared/state.ts";

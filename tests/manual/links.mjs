@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { anchor } from "../../site/src/anchor.mjs";
+import { anchor } from "../../docs/site/src/anchor.mjs";
 import { inlineCode, lineAt, readPage } from "./page.mjs";
 
 /** @typedef {import("./page.mjs").Page} Page */

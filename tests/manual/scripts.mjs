@@ -10,7 +10,7 @@ import path from "node:path";
 /** @typedef {{ page: Page, block: Block, linesBefore: number }} Origin */
 
 /** The packages that examples import are among the site's. */
-const MODULES = path.join(import.meta.dirname, "../../site/node_modules");
+const MODULES = path.join(import.meta.dirname, "../../docs/site/node_modules");
 const TSC = path.join(import.meta.dirname, "../../clients/typescript/node_modules/.bin/tsc");
 
 /** What a fragment may use without declaring it. A whole file may not. */

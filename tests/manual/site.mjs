@@ -41,7 +41,7 @@ await play("site.mjs", Tab, 900, async (stage, { first: site, out }) => {
     expect(pages.length > 0 && joined.length === 0, joined.join("\n"));
   });
 
-  const server = spawn(process.execPath, ["site/src/serve.mjs", site], { stdio: ["ignore", "pipe", "inherit"] });
+  const server = spawn(process.execPath, ["docs/site/src/serve.mjs", site], { stdio: ["ignore", "pipe", "inherit"] });
   process.on("exit", () => server.kill());
   const home = String((await once(server.stdout, "data"))[0]).match(/http\S+/)[0];
   const desktop = (await stage.tab("desktop", { viewport: { width: 1440, height: 900 } })).page;

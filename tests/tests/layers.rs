@@ -15,7 +15,10 @@ use layers::graph::Graph;
 use toml::Table;
 
 /// The crates below `node/`, from the ground up. Cargo refuses a circle; this order also refuses a first step towards one.
-const LAYERS: [&str; 24] = [
+const LAYERS: [&str; 27] = [
+    "platform",
+    "ownership",
+    "runtime",
     "boxed",
     "compression",
     "config",
@@ -249,8 +252,7 @@ fn only_the_platform_knows_the_system() {
         "rustix::",
         "libc::",
     ];
-    let is_product =
-        |member: &&String| !["platform", "fuzz"].contains(&member.as_str()) && !member.starts_with("tests");
+    let is_product = |member: &&String| *member != "node/platform" && !member.starts_with("tests");
     for member in members().iter().filter(is_product) {
         for file in rust_files(&path(member).join("src")) {
             let name = file.strip_prefix(path(member)).unwrap().to_str().unwrap();

@@ -1,4 +1,4 @@
-//! Inputs by a schema on the mock host. typescript/test/input-cases.test.ts holds the same declaration in TypeScript to the same cases.
+//! Inputs by a schema on the mock host. wasm-sdk/typescript/test/input-cases.test.ts holds the same declaration in TypeScript to the same cases.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,7 @@ use rookery_sdk::Value;
 use rookery_sdk::prelude::*;
 use serde::Serialize;
 
-const CASES: &str = include_str!("../../typescript/test/input-cases.json");
+const CASES: &str = include_str!("../typescript/test/input-cases.json");
 
 #[derive(Input, Serialize)]
 #[serde(tag = "type", rename_all = "lowercase", rename_all_fields = "camelCase")]

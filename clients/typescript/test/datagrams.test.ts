@@ -16,7 +16,7 @@ const bytesOf = (text: string) =>
   );
 
 test("the sequencer does what the node's does, byte for byte", () => {
-  const lines = readFileSync("../../datagrams/tests/golden/sequencer.jsonl", "utf8").trim().split("\n");
+  const lines = readFileSync("../../protocol/datagrams/tests/golden/sequencer.jsonl", "utf8").trim().split("\n");
   const [socket, datagrams]: [Uint8Array[], Uint8Array[]] = [[], []];
   const sequencer = new Sequencer(
     (frame) => socket.push(frame),

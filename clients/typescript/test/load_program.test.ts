@@ -1,4 +1,4 @@
-// What `typescript/load` gives its bots in the place of the platform's own.
+// What `wasm-sdk/typescript/load` gives its bots in the place of the platform's own.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -9,7 +9,7 @@ import { buildSync } from "esbuild";
 import { WebSocketServer } from "ws";
 
 function urlOf(name: string) {
-  const entryPoints = [`../../typescript/load/${name}.ts`];
+  const entryPoints = [`../../wasm-sdk/typescript/load/${name}.ts`];
   const [file] = buildSync({ entryPoints, bundle: true, format: "esm", platform: "node", write: false }).outputFiles;
   return `data:text/javascript,${encodeURIComponent(file?.text ?? "")}`;
 }

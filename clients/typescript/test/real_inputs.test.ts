@@ -27,7 +27,7 @@ export default class {
 
 /** `t`, as a page's bundler gives it. */
 function types() {
-  const { outputFiles } = buildSync({ entryPoints: ["../../typescript/sdk/index.ts"], bundle: true, format: "cjs", write: false });
+  const { outputFiles } = buildSync({ entryPoints: ["../../wasm-sdk/typescript/sdk/index.ts"], bundle: true, format: "cjs", write: false });
   return (load({}, outputFiles[0]?.text) as unknown as { t: Record<string, CallableFunction> }).t;
 }
 

@@ -51,7 +51,7 @@ class Viewer {
 }
 
 test("the server's golden frames give the states that it expects", () => {
-  const lines = readFileSync("../../state/tests/golden/frames.jsonl", "utf8").trim().split("\n");
+  const lines = readFileSync("../../protocol/state/tests/golden/frames.jsonl", "utf8").trim().split("\n");
   // The file has objects for maps and arrays for bytes, and null or nothing for what is absent.
   const plain = (_: string, value: unknown) =>
     value instanceof Map ? Object.fromEntries(value) : value instanceof Uint8Array ? [...value] : (value ?? undefined);
@@ -77,7 +77,7 @@ test("the past is what `asSeen` has given a match that reuses keys and syncs bet
   ];
   viewer.pasts.push(past);
   let places = 0;
-  for (const line of readFileSync("../../state/tests/golden/drawn.jsonl", "utf8").trim().split("\n")) {
+  for (const line of readFileSync("../../protocol/state/tests/golden/drawn.jsonl", "utf8").trim().split("\n")) {
     const { frame, shown, seen = {} } = JSON.parse(line);
     if (frame) viewer.take(Uint8Array.from(Buffer.from(frame, "hex")));
     else past.show(shown, 50);

@@ -1,4 +1,4 @@
-// Packed inputs. The seeded ones become a transcript: the other clients must make the same frames, and runtime/src/matches/machine/scripts/inputs.rs plays
+// Packed inputs. The seeded ones become a transcript: the other clients must make the same frames, and node/runtime/src/matches/machine/scripts/inputs.rs plays
 // those beside their JSON.
 
 import assert from "node:assert/strict";
@@ -13,7 +13,7 @@ import { readTranscripts, toJson, writeTranscripts } from "./transcript.js";
 const number = (name: string, more = {}) => ({ name, kind: "number", ...more });
 const ANGLE = { scale: 256, unit: 2 * Math.PI };
 
-/** As the game of runtime/src/matches/machine/scripts/inputs.rs declares it. */
+/** As the game of node/runtime/src/matches/machine/scripts/inputs.rs declares it. */
 const SCHEMA = JSON.stringify([
   { type: 7, fields: [{ name: "way", kind: "enum", values: ["up", "süd"], optional: true }] },
   { type: "stop", fields: [] },

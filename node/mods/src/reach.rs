@@ -185,7 +185,7 @@ mod tests {
 
     /// The texts that the readers of requests and operations compare `op` with.
     fn operations() -> BTreeSet<String> {
-        let sources = ["requests", "commit", "recording"].map(|file| read(&format!("rules/src/{file}.rs")));
+        let sources = ["requests", "commit", "recording"].map(|file| read(&format!("protocol/rules/src/{file}.rs")));
         let arms = sources.iter().flat_map(|source| source.lines()).filter_map(|line| {
             match line.contains("matches!(&*op::op_of") {
                 true => Some(line),

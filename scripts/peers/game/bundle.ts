@@ -32,7 +32,7 @@ await build({
   platform: "node",
   mainFields: ["module", "main"],
   tsconfigRaw: {},
-  alias: { rookery: "../../../typescript/sdk/index.ts" },
+  alias: { rookery: "../../../wasm-sdk/typescript/sdk/index.ts" },
   external: ["ws", "@colyseus/*"],
   nodePaths: [join(outdir, "node_modules")],
   plugins: [rapier],

@@ -1,15 +1,15 @@
 // How each template is played: with the autopilot of its own bot, the same on every server. A referee counts what shows real play.
 
-import * as arena from "../../../typescript/templates/arena/shared/autopilot.ts";
-import * as flying from "../../../typescript/templates/arena/shared/flying.ts";
-import type { Ship, Shot } from "../../../typescript/templates/arena/shared/state.ts";
-import type { Controls as Fly } from "../../../typescript/templates/arena/shared/types.ts";
-import * as physics from "../../../typescript/templates/physics/shared/autopilot.ts";
-import * as running from "../../../typescript/templates/physics/shared/running.ts";
-import { BALL, type Runner, type Thing } from "../../../typescript/templates/physics/shared/state.ts";
-import type { Controls as Run } from "../../../typescript/templates/physics/shared/types.ts";
-import * as driving from "../../../typescript/templates/realtime/shared/driving.ts";
-import type { Controls as Drive } from "../../../typescript/templates/realtime/shared/types.ts";
+import * as arena from "../../../wasm-sdk/typescript/templates/arena/shared/autopilot.ts";
+import * as flying from "../../../wasm-sdk/typescript/templates/arena/shared/flying.ts";
+import type { Ship, Shot } from "../../../wasm-sdk/typescript/templates/arena/shared/state.ts";
+import type { Controls as Fly } from "../../../wasm-sdk/typescript/templates/arena/shared/types.ts";
+import * as physics from "../../../wasm-sdk/typescript/templates/physics/shared/autopilot.ts";
+import * as running from "../../../wasm-sdk/typescript/templates/physics/shared/running.ts";
+import { BALL, type Runner, type Thing } from "../../../wasm-sdk/typescript/templates/physics/shared/state.ts";
+import type { Controls as Run } from "../../../wasm-sdk/typescript/templates/physics/shared/types.ts";
+import * as driving from "../../../wasm-sdk/typescript/templates/realtime/shared/driving.ts";
+import type { Controls as Drive } from "../../../wasm-sdk/typescript/templates/realtime/shared/types.ts";
 import { BEHIND_MS, floatBytes } from "./colyseus/wire.ts";
 
 export interface Scene {

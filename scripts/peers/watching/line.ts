@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Socket } from "../../../typescript/load/socket.ts";
+import { Socket } from "../../../wasm-sdk/typescript/load/socket.ts";
 
 export const PlainSocket = Socket.bind(undefined, { timers: new Set(), isStopped: false }, { sent() {}, heard() {} });
 

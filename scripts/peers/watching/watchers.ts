@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { waiter } from "../../../tests/rig/waiting.mjs";
-import { tally } from "../../../typescript/load/tally.ts";
+import { tally } from "../../../wasm-sdk/typescript/load/tally.ts";
 import { quantile, total } from "../game/usage.ts";
 import { type Frame, framesOf, Picture, VIEW } from "./clip.ts";
 import { Closed, guest, Line, refusals } from "./line.ts";

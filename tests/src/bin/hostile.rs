@@ -1,4 +1,4 @@
-//! Plays every way to misbehave that the runtime's own tests know (`runtime/src/matches/machine/hostile/cases.rs`) against a node, beside
+//! Plays every way to misbehave that the runtime's own tests know (`node/runtime/src/matches/machine/hostile/cases.rs`) against a node, beside
 //! hundreds of matches that tick: whether each comes to what the table says, how late the others tick meanwhile by the node's own
 //! histogram, and whether the node's memory returns. `scripts/bench hostile` starts the node, runs it and holds it against our limits.
 //!

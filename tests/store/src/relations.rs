@@ -1,6 +1,6 @@
 //! Relations in the database: they come out as the rules say, alone and in commits, and limits hold when nodes race.
 
-#[path = "../../../rules/tests/rules/world.rs"]
+#[path = "../../../protocol/rules/tests/rules/world.rs"]
 mod world;
 
 use rand::rngs::StdRng;

@@ -16,7 +16,7 @@ export async function buildModules({ binary, logs }) {
   const { dir } = new Site(logs);
   const project = join(dir, "arena");
   for (const part of ["common", "arena"])
-    cpSync(new URL(`../../../typescript/templates/${part}`, import.meta.url), project, { recursive: true });
+    cpSync(new URL(`../../../wasm-sdk/typescript/templates/${part}`, import.meta.url), project, { recursive: true });
   for (const file of ["greedy.js", "good.js"]) cpSync(new URL(file, import.meta.url), join(project, file));
   const build = async (file) => {
     await command(binary, "build", join(project, file), "--out", join(dir, "built.wasm"));

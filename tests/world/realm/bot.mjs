@@ -15,7 +15,7 @@ import { NAME, RULES } from "./game.mjs";
  * @property {"lively" | "still" | "gone"} mood Still bots keep a page open and enter the world, but do not play.
  * @property {string[]} errors The codes that players were shown.
  */
-/** @import { State, Walker } from "../../../typescript/templates/zone/shared/state.ts" */
+/** @import { State, Walker } from "../../../wasm-sdk/typescript/templates/zone/shared/state.ts" */
 
 const TURN_MS = /** @type {const} */ ([200, 600]);
 const MISHAP_MS = /** @type {const} */ ([2000, 14_000]);

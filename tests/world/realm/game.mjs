@@ -11,10 +11,10 @@ import { Site, say } from "../rig/site.mjs";
 export const NAME = "template-game";
 export const VERSIONS = ["1.0.0", "2.0.0"];
 
-const TEMPLATE = new URL("../../../typescript/templates/zone/", import.meta.url);
+const TEMPLATE = new URL("../../../wasm-sdk/typescript/templates/zone/", import.meta.url);
 const { transformSync } = createRequire(new URL("../../../clients/typescript/", import.meta.url))("esbuild");
 const { code } = transformSync(readFileSync(new URL("shared/world.ts", TEMPLATE), "utf8"), { loader: "ts" });
-/** @type {typeof import("../../../typescript/templates/zone/shared/world.ts")} The template's maps and prices. */
+/** @type {typeof import("../../../wasm-sdk/typescript/templates/zone/shared/world.ts")} The template's maps and prices. */
 export const RULES = await import(`data:text/javascript,${encodeURIComponent(code)}`);
 
 /** @typedef {{ config: string, modules: Buffer[], compiled: string }} Game `compiled` is the folder of the nodes' shared code. */

@@ -14,7 +14,7 @@ import { Site } from "../rig/site.mjs";
 
 /** @import { Game } from "../realm/game.mjs" */
 
-const TEMPLATE = new URL("../../../typescript/templates/turn-based/", import.meta.url);
+const TEMPLATE = new URL("../../../wasm-sdk/typescript/templates/turn-based/", import.meta.url);
 const WORLD = '[worlds.land]\nentry = "town"\nzones.town = "plot"\nzones."plot-*" = { module = "plot", max = 1000000 }\n';
 
 /** A few players do the work of thousands. */

@@ -8,7 +8,7 @@ import { Site } from "../rig/site.mjs";
 
 /** @typedef {{ number: number, words: string[], mod: Buffer, script: string }} Edition `words` are for `rookery deploy`, and `script` is a path in the page. */
 
-const TEMPLATES = new URL("../../../typescript/templates/", import.meta.url);
+const TEMPLATES = new URL("../../../wasm-sdk/typescript/templates/", import.meta.url);
 
 const SETTINGS = `[worlds.template-game]
 entry = "town"

@@ -1,4 +1,4 @@
-//! Checks the JSON of an input against its shape, by the rules of typescript/sdk/inputs.ts. No input makes it panic: it goes only as deep
+//! Checks the JSON of an input against its shape, by the rules of wasm-sdk/typescript/sdk/inputs.ts. No input makes it panic: it goes only as deep
 //! as the shape, and looks at the length of a collection before its items.
 
 use std::collections::BTreeSet;

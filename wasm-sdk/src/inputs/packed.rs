@@ -1,7 +1,7 @@
 //! The types of input that clients pack and the node checks: their schema, and the records that the node makes of such inputs.
 //! docs/reference/protocol.md has both formats.
 //!
-//! Invariant: the schema is the text that typescript/sdk/input-schema.ts writes for the same declaration.
+//! Invariant: the schema is the text that wasm-sdk/typescript/sdk/input-schema.ts writes for the same declaration.
 
 use std::any::TypeId;
 use std::cell::RefCell;
@@ -12,7 +12,7 @@ use super::shape::{Field, Kind, Shape, Variant};
 use super::values::Checked;
 use super::words::{number, quoted};
 
-/// The limits of state/src/inputs/declared.rs.
+/// The limits of protocol/state/src/inputs/declared.rs.
 const TEXT_BYTES_MAX: usize = 16 << 10;
 const TYPES_MAX: usize = 128;
 const JSON_BYTES_MAX: usize = 990;

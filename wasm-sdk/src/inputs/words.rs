@@ -1,4 +1,4 @@
-//! Values and types in the words of a misfit, which are those of typescript/sdk/inputs.ts.
+//! Values and types in the words of a misfit, which are those of wasm-sdk/typescript/sdk/inputs.ts.
 
 use std::fmt::Write;
 

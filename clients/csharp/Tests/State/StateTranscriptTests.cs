@@ -90,7 +90,7 @@ namespace Rookery.Tests.Synced
         [Test]
         public static void ThePastIsWhatAsSeenHasGivenAMatchThatReusesKeysAndSyncsBetweenTicks()
         {
-            var lines = File.ReadAllLines(Path.Combine(Runner.Root, "state/tests/golden/drawn.jsonl")).Select(line => Json.Parse(line));
+            var lines = File.ReadAllLines(Path.Combine(Runner.Root, "protocol/state/tests/golden/drawn.jsonl")).Select(line => Json.Parse(line));
             var (stage, mirror, past, places) = (new Stage { Id = "7".PadLeft(26, '0') }, new Mirror(), new Past(new List<Entity>()), 0);
             foreach (var line in lines)
             {

@@ -1,5 +1,5 @@
 // Judges the way of the datagrams: whether it works, how long it takes, and whether it loses some. Pure.
-// `datagrams/src/sequencer/path.rs` has the same rules, and the reasons for these times.
+// `protocol/datagrams/src/sequencer/path.rs` has the same rules, and the reasons for these times.
 
 import type { Header } from "./envelope.js";
 

@@ -1,4 +1,4 @@
-//! Makes the saved fields of a script readable. `typescript/sdk/state.ts` and `typescript/engine/tree.c` define their format. The result is for
+//! Makes the saved fields of a script readable. `wasm-sdk/typescript/sdk/state.ts` and `wasm-sdk/typescript/engine/tree.c` define their format. The result is for
 //! people, and cannot be loaded: it has no classes, and an object that several places share is shown at the first.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};

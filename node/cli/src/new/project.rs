@@ -1,4 +1,4 @@
-//! The projects of `rookery new --lang ts`: the games in `typescript/templates`, each with those common files there that it lacks.
+//! The projects of `rookery new --lang ts`: the games in `wasm-sdk/typescript/templates`, each with those common files there that it lacks.
 //! `cards` is a project of Vite, and takes none of them.
 
 use std::path::Path;
@@ -18,7 +18,7 @@ type Files = &'static [(&'static str, &'static str)];
 
 macro_rules! files {
     ($dir:literal, $($path:literal),*) => {
-        &[$(($path, include_str!(concat!("../../../../typescript/templates/", $dir, "/", $path)))),*]
+        &[$(($path, include_str!(concat!("../../../../wasm-sdk/typescript/templates/", $dir, "/", $path)))),*]
     };
 }
 

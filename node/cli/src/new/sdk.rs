@@ -15,8 +15,8 @@ const MANIFESTS: [(&str, &str); 5] = [
     ("Cargo.toml", source!("wasm-sdk/Cargo.toml")),
     ("derive/Cargo.toml", source!("wasm-sdk/derive/Cargo.toml")),
     ("protocol/Cargo.toml", source!("protocol/Cargo.toml")),
-    ("rules/Cargo.toml", source!("rules/Cargo.toml")),
-    ("state/Cargo.toml", source!("state/Cargo.toml")),
+    ("protocol/rules/Cargo.toml", source!("protocol/rules/Cargo.toml")),
+    ("protocol/state/Cargo.toml", source!("protocol/state/Cargo.toml")),
 ];
 
 /// Versions and editions are defined in the workspace's manifest.

@@ -124,7 +124,7 @@ fn the_card_game_is_written_whole_and_needs_no_language() {
     let path = dir.path().join("eights");
     let line = ["rookery", "new", path.to_str().unwrap(), "--template", "cards"];
     assert_eq!(crate::run(line.map(Into::into)), ExitCode::SUCCESS);
-    let template = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../typescript/templates/cards");
+    let template = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../wasm-sdk/typescript/templates/cards");
     for file in files_below(&template) {
         let text = std::fs::read_to_string(template.join(&file)).unwrap();
         assert_eq!(
@@ -138,7 +138,7 @@ fn the_card_game_is_written_whole_and_needs_no_language() {
 
 #[test]
 fn the_other_games_in_typescript_are_written_whole_and_arena_and_physics_need_no_language() {
-    let templates = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../typescript/templates");
+    let templates = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../wasm-sdk/typescript/templates");
     let ts = ["--lang", "ts"].as_slice();
     for (template, language) in [
         ("realtime", ts),

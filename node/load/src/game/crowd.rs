@@ -1,4 +1,4 @@
-//! The processes of Node.js that run the bots (`typescript/load/crowd.ts`). Each is told its number of bots in a line, and answers with its
+//! The processes of Node.js that run the bots (`wasm-sdk/typescript/load/crowd.ts`). Each is told its number of bots in a line, and answers with its
 //! counts. They end when this is dropped, or when the generator dies.
 
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ const NODEJS_SUPPORTED: u32 = 26;
 /// Release 0.4.0 runs bots from this version on, so only older ones are refused.
 const NODEJS_MIN: u32 = 20;
 
-/// The first gives each bot its own modules (`typescript/load/bot.ts`). The others spare the collector its helper threads and its first,
+/// The first gives each bot its own modules (`wasm-sdk/typescript/load/bot.ts`). The others spare the collector its helper threads and its first,
 /// small young generation: each process has one processor, and bots make mostly short-lived objects.
 const OPTIONS: [&str; 3] = [
     "--preserve-symlinks",
@@ -33,7 +33,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(60);
 const LEAVE_WITHIN: Duration = Duration::from_secs(5);
 const CHECK_EVERY: Duration = Duration::from_millis(50);
 
-/// The counts of one process of bots since its start; `typescript/load/tally.ts`, `seats.ts` and `requests.ts` explain the fields.
+/// The counts of one process of bots since its start; `wasm-sdk/typescript/load/tally.ts`, `seats.ts` and `requests.ts` explain the fields.
 #[derive(Debug, Clone, Default, Deserialize)]
 pub(super) struct Tally {
     pub(super) online: u32,

@@ -1,4 +1,4 @@
-//! What became of the bots' requests and inputs, by kind (`typescript/load/requests.ts`). Pure.
+//! What became of the bots' requests and inputs, by kind (`wasm-sdk/typescript/load/requests.ts`). Pure.
 
 #![deny(clippy::disallowed_methods)]
 

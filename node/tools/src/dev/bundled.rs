@@ -11,7 +11,7 @@ use super::outside::OutsidePage;
 use crate::script::site::Bundler;
 use crate::script::{Script, types};
 
-/// The file that `typescript/vite/vite.mjs` writes beside itself.
+/// The file that `wasm-sdk/typescript/vite/vite.mjs` writes beside itself.
 const URL_FILE: &str = "page-url";
 
 #[derive(Debug, Clone)]

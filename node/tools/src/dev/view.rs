@@ -1,5 +1,5 @@
 //! The web server of a project: its page, or an outside one, at `/`, and at `/dev` the view with two players and the playground
-//! (`typescript/view`, `node/assets/dev`).
+//! (`wasm-sdk/typescript/view`, `node/assets/dev`).
 
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ macro_rules! files {
 
 /// The view's files by their names. A node serves those of `node/assets` too, as the page with the playground alone.
 const FILES: &[(&str, &str)] = files! {
-    "typescript/view": "bot.html", "view.ts", "datagrams.ts", "figures.ts", "network.ts", "player.ts", "published.ts", "storage.ts", "synced.ts";
+    "wasm-sdk/typescript/view": "bot.html", "view.ts", "datagrams.ts", "figures.ts", "network.ts", "player.ts", "published.ts", "storage.ts", "synced.ts";
     "clients/typescript/src/datagrams": "envelope.ts", "incoming.ts";
     "clients/typescript/src/state": "bits.ts";
     "node/assets/dev": "index.html", "view.css", "playground.css", "playground.js", "player.js", "payload.js";
@@ -46,8 +46,8 @@ const FILES: &[(&str, &str)] = files! {
 
 /// The view's files are served from one folder. These are their imports from others, and what they become.
 const IMPORTS: [(&str, &str); 4] = [
-    ("../../clients/typescript/src/msgpack.ts", "./msgpack.js"),
-    ("../../clients/typescript/src/datagrams/", "./"),
+    ("../../../clients/typescript/src/msgpack.ts", "./msgpack.js"),
+    ("../../../clients/typescript/src/datagrams/", "./"),
     ("../state/bits.js", "./bits.ts"),
     ("./envelope.js", "./envelope.ts"),
 ];

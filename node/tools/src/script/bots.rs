@@ -1,4 +1,4 @@
-//! An author's bot as a folder that Node.js runs, together with the program of `typescript/load`. It is built as `rookery dev` builds it.
+//! An author's bot as a folder that Node.js runs, together with the program of `wasm-sdk/typescript/load`. It is built as `rookery dev` builds it.
 //!
 //! `own/` has the author's files, of which each bot gets instances of its own. `shared/` has the client, the SDK and packages, which all
 //! bots of a process share. `maps/` has the source maps, which are read only for an error.
@@ -14,7 +14,7 @@ use super::types::{game_values, written_name};
 use super::{ENTRIES, sources, write};
 
 macro_rules! program {
-    ($($name:literal),*) => { &[$(($name, include_str!(concat!("../../../../typescript/load/", $name, ".ts")))),*] };
+    ($($name:literal),*) => { &[$(($name, include_str!(concat!("../../../../wasm-sdk/typescript/load/", $name, ".ts")))),*] };
 }
 
 const PROGRAM: &[(&str, &str)] = program!(
@@ -105,7 +105,10 @@ impl BotScript {
         write(&out.join("own/enter.js"), ENTER)?;
         write(&out.join("package.json"), "{ \"type\": \"module\" }\n")?;
         for (name, text) in PROGRAM {
-            let text = text.replace("../../clients/typescript/src/index.ts", &format!("./shared/{CLIENT}"));
+            let text = text.replace(
+                "../../../clients/typescript/src/index.ts",
+                &format!("./shared/{CLIENT}"),
+            );
             let code = rookery_script::to_javascript(&format!("{name}.ts"), &text.replace(".ts\";", ".js\";"))?;
             write(&out.join(format!("{name}.js")), code)?;
         }

@@ -1,4 +1,4 @@
-//! The backends in memory behind the `MockBackend`s of one run of tests. `typescript/sdk/mock-store.ts` gives the orders. The rules are
+//! The backends in memory behind the `MockBackend`s of one run of tests. `wasm-sdk/typescript/sdk/mock-store.ts` gives the orders. The rules are
 //! those of `rookery_rules`, and this file only translates.
 
 use std::collections::{BTreeMap, BTreeSet};

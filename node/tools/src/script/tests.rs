@@ -1,4 +1,4 @@
-//! Scripts with a backend, as components. typescript/test/backend has the cases of the SDK, on the mock.
+//! Scripts with a backend, as components. wasm-sdk/typescript/test/backend has the cases of the SDK, on the mock.
 
 mod data;
 mod like_node;
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::*;
 
-const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../typescript");
+const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../wasm-sdk/typescript");
 
 const BUY: &str = r#"export const functions = {
   async buy(ctx, item) {

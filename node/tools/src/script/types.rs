@@ -16,7 +16,7 @@ pub const LOCAL_SERVER: &str = "http://127.0.0.1:7700";
 const OWN_CONFIG: &str = "{ \"extends\": \"./.rookery/tsconfig.json\" }\n";
 
 macro_rules! plugin {
-    ($($name:literal),*) => { &[$(($name, include_str!(concat!("../../../../typescript/vite/", $name)))),*] };
+    ($($name:literal),*) => { &[$(($name, include_str!(concat!("../../../../wasm-sdk/typescript/vite/", $name)))),*] };
 }
 
 const VITE_PLUGIN: &[(&str, &str)] = plugin!("vite.mjs", "vite.d.mts", "vite-data.mjs");
@@ -25,14 +25,14 @@ const VITE_PLUGIN: &[(&str, &str)] = plugin!("vite.mjs", "vite.d.mts", "vite-dat
 const DATA: &[(&str, &str)] = &[
     (
         "attributes.d.ts",
-        include_str!("../../../../typescript/editor/attributes.d.ts.txt"),
+        include_str!("../../../../wasm-sdk/typescript/editor/attributes.d.ts.txt"),
     ),
     (
         "endings.d.ts",
-        include_str!("../../../../typescript/editor/endings.d.ts"),
+        include_str!("../../../../wasm-sdk/typescript/editor/endings.d.ts"),
     ),
 ];
-const DATA_PACKAGE: &str = include_str!("../../../../typescript/editor/package.json");
+const DATA_PACKAGE: &str = include_str!("../../../../wasm-sdk/typescript/editor/package.json");
 
 macro_rules! client {
     ($($name:literal),*) => { &[$(($name, include_str!(concat!("../../../../clients/typescript/src/", $name)))),*] };

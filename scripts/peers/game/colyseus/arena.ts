@@ -2,10 +2,10 @@
 
 import type { Client } from "@colyseus/core";
 import { type Schema, StateView, schema, t } from "@colyseus/schema";
-import Arena from "../../../../typescript/templates/arena/match.ts";
-import { act, type Point, STEP_HZ } from "../../../../typescript/templates/arena/shared/flying.ts";
-import { type Ship, type Shot, SIGHT, State } from "../../../../typescript/templates/arena/shared/state.ts";
-import type { Controls } from "../../../../typescript/templates/arena/shared/types.ts";
+import Arena from "../../../../wasm-sdk/typescript/templates/arena/match.ts";
+import { act, type Point, STEP_HZ } from "../../../../wasm-sdk/typescript/templates/arena/shared/flying.ts";
+import { type Ship, type Shot, SIGHT, State } from "../../../../wasm-sdk/typescript/templates/arena/shared/state.ts";
+import type { Controls } from "../../../../wasm-sdk/typescript/templates/arena/shared/types.ts";
 import { Mirror, type Pair, SEATS } from "./mirror.ts";
 import { TemplateRoom } from "./template.ts";
 import { floatOf, SCALES } from "./wire.ts";

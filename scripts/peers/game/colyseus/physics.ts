@@ -1,10 +1,10 @@
 // The template `physics` on Colyseus, with the same package of Rapier. All rooms share one instance of it.
 
 import { schema, t } from "@colyseus/schema";
-import Football from "../../../../typescript/templates/physics/match.ts";
-import { run, STEP_HZ } from "../../../../typescript/templates/physics/shared/running.ts";
-import { Runner, type Thing } from "../../../../typescript/templates/physics/shared/state.ts";
-import type { Controls } from "../../../../typescript/templates/physics/shared/types.ts";
+import Football from "../../../../wasm-sdk/typescript/templates/physics/match.ts";
+import { run, STEP_HZ } from "../../../../wasm-sdk/typescript/templates/physics/shared/running.ts";
+import { Runner, type Thing } from "../../../../wasm-sdk/typescript/templates/physics/shared/state.ts";
+import type { Controls } from "../../../../wasm-sdk/typescript/templates/physics/shared/types.ts";
 import { Mirror } from "./mirror.ts";
 import { TemplateRoom } from "./template.ts";
 import { floatOf, SCALES } from "./wire.ts";

@@ -1,10 +1,10 @@
 // The template `realtime` on Colyseus.
 
 import { schema, t } from "@colyseus/schema";
-import Race from "../../../../typescript/templates/realtime/match.ts";
-import { drive, STEP_HZ } from "../../../../typescript/templates/realtime/shared/driving.ts";
-import { Racer } from "../../../../typescript/templates/realtime/shared/state.ts";
-import type { Controls } from "../../../../typescript/templates/realtime/shared/types.ts";
+import Race from "../../../../wasm-sdk/typescript/templates/realtime/match.ts";
+import { drive, STEP_HZ } from "../../../../wasm-sdk/typescript/templates/realtime/shared/driving.ts";
+import { Racer } from "../../../../wasm-sdk/typescript/templates/realtime/shared/state.ts";
+import type { Controls } from "../../../../wasm-sdk/typescript/templates/realtime/shared/types.ts";
 import { Mirror } from "./mirror.ts";
 import { TemplateRoom } from "./template.ts";
 import { floatOf, SCALES } from "./wire.ts";

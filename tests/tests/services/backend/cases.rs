@@ -1,10 +1,10 @@
-//! The cases that a node and both mocks answer alike (`rules/README.md`), on a node with each database.
+//! The cases that a node and both mocks answer alike (`protocol/rules/README.md`), on a node with each database.
 
 use rookery_tests::harness::Encoding;
 
 use super::*;
 
-const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../typescript/test/backend/cases.ts");
+const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../wasm-sdk/typescript/test/backend/cases.ts");
 
 const TOKEN: &str = "a-token-of-the-sender-of-hooks";
 
@@ -20,7 +20,7 @@ async fn answers_the_shared_cases(builder: Builder) {
     let id = player.create("cases").await;
     player.join(&id).await.unwrap();
     player.send(&id, 1, json!("play")).await;
-    let suite: Value = serde_json::from_str(include_str!("../../../../rules/cases.json")).unwrap();
+    let suite: Value = serde_json::from_str(include_str!("../../../../protocol/rules/cases.json")).unwrap();
     let names = Vec::from_iter(suite["cases"].as_array().unwrap().iter().map(|case| &case[0]));
     let played = player.push_of("match.data").await;
     assert_eq!(played["data"], json!({"passed": names, "failed": []}));

@@ -1,4 +1,4 @@
-//! The cases that a node and both mocks answer alike, on this mock. `rules/README.md` in Rookery's repository has their format.
+//! The cases that a node and both mocks answer alike, on this mock. `protocol/rules/README.md` in Rookery's repository has their format.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use super::*;
 use crate::backend::{Call, Error};
 
 fn suite() -> Value {
-    parse(&std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../rules/cases.json")).unwrap())
+    parse(&std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../protocol/rules/cases.json")).unwrap())
 }
 
 #[test]

@@ -105,7 +105,7 @@ fn check_mods_of(name: &str, golden: &str, rust_extra: &Extra) {
 
 /// The manifest of a template. The rules of `physics` need a package, so there its schemas stand alone.
 fn base_named(name: &str) -> Manifest {
-    let template = PathBuf::from(format!("{ROOT}/../../typescript/templates/{name}"));
+    let template = PathBuf::from(format!("{ROOT}/../../wasm-sdk/typescript/templates/{name}"));
     let (from, imports) = match name {
         "physics" => (
             template,

@@ -1,4 +1,4 @@
-//! The engine gives the results of Node.js, compiled and interpreted. typescript/test/engine has the probes and the hashes that Node.js gave.
+//! The engine gives the results of Node.js, compiled and interpreted. wasm-sdk/typescript/test/engine has the probes and the hashes that Node.js gave.
 
 use std::collections::BTreeMap;
 use std::process::Command;

@@ -1,0 +1,31 @@
+// What a mock match has said about its recording, within the bounds of protocol/rules/src/recording.rs.
+
+import { engine } from "./host.ts";
+
+const MARKS_MAX = 500;
+const MARK_BYTES_MAX = 200;
+
+type Note = { op: "mark"; at: number; text: string } | { op: "keep_recording"; days?: number };
+
+export class MockRecording {
+  readonly marks: { at: number; text: string }[] = [];
+  /** The last argument of `keepRecording`. */
+  keptDays: number | undefined;
+
+  /** Returns why the request is dropped, if it is. */
+  take(note: Note): string | undefined {
+    if (note.op === "mark") return this.#mark(note.at, note.text);
+    this.keptDays = note.days ?? Infinity;
+    return undefined;
+  }
+
+  #mark(at: number, text: string): string | undefined {
+    if (text === "" || engine.encode(text).length > MARK_BYTES_MAX || /\p{Cc}/u.test(text)) {
+      return `a mark is 1 to ${MARK_BYTES_MAX} bytes of text without control characters`;
+    }
+    if (this.marks.some((mark) => mark.at === at && mark.text === text)) return undefined;
+    if (this.marks.length >= MARKS_MAX) return `a match has at most ${MARKS_MAX} marks`;
+    this.marks.push({ at, text });
+    return undefined;
+  }
+}
