@@ -39,6 +39,7 @@ mod member;
 mod own;
 mod own_address;
 mod pace;
+mod ping_schedule;
 mod quic;
 mod reach;
 mod refusal;
@@ -54,7 +55,6 @@ mod suspicion;
 mod tick_monitor;
 mod transport;
 mod view;
-mod vigil;
 
 pub use broadcast::Broadcast;
 pub use certificates::{CertificateFiles, certificate_ends_s};

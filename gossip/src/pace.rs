@@ -1,7 +1,7 @@
 //! Decides with how many peers this node gossips, and when. Pure.
 //!
 //! Every message of gossip names all members, and in a cluster where nothing changes it says nothing else. So gossip runs at full pace only
-//! for a few rounds after news, and while the node is alert (`vigil.rs`). News that finds a node at rest is passed on at once.
+//! for a few rounds after news, and while the node is alert (`ping_schedule.rs`). News that finds a node at rest is passed on at once.
 #![deny(clippy::disallowed_methods)]
 
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Decides when a connection is broken: this node has sent something on it, and the peer has acknowledged nothing for 3 s. Pure.
 //!
 //! QUIC's idle timeout could say the same, but only if every connection carried a keep-alive each second, and those would be most of what
-//! an idle node in a large cluster does. A connection on which nothing is sent costs nothing here; `vigil.rs` decides which ones to ping.
+//! an idle node in a large cluster does. A connection on which nothing is sent costs nothing here; `ping_schedule.rs` decides which ones to ping.
 #![deny(clippy::disallowed_methods)]
 
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Decides when a silent peer is dead. Pure. Unanswered pings (`vigil.rs`) and lost connections raise only a *doubt*; a doubt starts a direct
+//! Decides when a silent peer is dead. Pure. Unanswered pings (`ping_schedule.rs`) and lost connections raise only a *doubt*; a doubt starts a direct
 //! probe, then probes through up to three other members, and only when nothing answers for the whole round is the peer dead.
 //!
 //! This is SWIM (Das, Gupta, Motivala: "SWIM: Scalable Weakly-consistent Infection-style Process Group Membership Protocol", DSN 2002)

@@ -31,7 +31,11 @@ fn main() -> std::io::Result<()> {
         !is_left_out && (path.is_dir() || std::fs::read_to_string(path).is_ok())
     };
     list("godot_add_on.rs", &[("clients/godot/addons/rookery", "")], is_of_godot)?;
-    list("godot_template.rs", &[("wasm-sdk/typescript/templates/godot", "")], is_of_godot)
+    list(
+        "godot_template.rs",
+        &[("wasm-sdk/typescript/templates/godot", "")],
+        is_of_godot,
+    )
 }
 
 /// Writes a slice of the files below `folders`, each with its place and its text.

@@ -121,7 +121,7 @@ pub mod base {
             NewSignature, NewTicket, NewTickets, News, NodeLife, NodeRow, Notify, OPERATIONS, OPERATORS_MAX, Observe, OnExisting, Op,
             OperatorAdded, OperatorRow, Outage, Page, Paging, PairCount, PartyMember, PartyOutcome, PartyRow, Pin, Player, PlayerRow,
             PoolRow, ProviderToken, QueueOutcome, RECORD_PLAYERS_MAX, Receipt, RecordQuery, RecordRow, Registration, Rejection, Relate,
-            RelateRefusal, Related, RelationChange, Renewed, Report, Revocations, RollRow, Roster, Rotation, SAMPLES_KEPT_MS, SampleRow,
+            RelateRefusal, Related, RelationChange, Renewed, Report, Revocations, NodeLeaseRow, Roster, Rotation, SAMPLES_KEPT_MS, SampleRow,
             Sanction, SanctionKind, Save, Saved, Scan, ScheduleRow, ScheduleStep, Seen, SeenCounter, SeenScore, Shown, ShownToken,
             SocialLimits, Store, StoreError, StoreOptions, StoredImage, StoredModule, StoredSignature, Swap, SweepOutcome, Target,
             TicketRow, TicketStatus, Unlink, Unlinking, Unsent, ValueChange, ValueKey, ValueRow, ValueWrite, WriteOutcome, WrittenLine,
@@ -153,7 +153,7 @@ pub mod cluster {
     pub mod peers { pub use rookery_cluster::peers::{ASK_WITHIN, AnswerPeers, Peers}; }
     pub mod placement { pub use rookery_cluster::placement::{Candidate, Fitness, choose, choose_backup}; }
     pub mod retry { pub use rookery_cluster::retry::{until_answered, while_needed}; }
-    pub mod roll { pub use rookery_cluster::roll::{Silent, SilentNode, Standing}; }
+    pub mod node_leases { pub use rookery_cluster::node_leases::{Silent, SilentNode, Standing}; }
 }
 
 /// The life of matches in a cluster. `owner` runs those of this node.
@@ -231,7 +231,7 @@ pub mod players {
         pub mod tls { pub use rookery_gateway::tls::{CertificateResolver, Pair, TlsError, server_config}; }
     }
     pub mod session {
-        pub use rookery_session::{Arrival, Identity, Session};
+        pub use rookery_session::{IncomingTransfer, Identity, Session};
         pub mod encoded { pub use rookery_session::encoded::EncodedOnce; }
         pub mod host { pub use rookery_session::host::Host; }
         pub mod hub { pub use rookery_session::hub::{Hub, HubParts}; }

@@ -15,9 +15,9 @@ pub mod admission;
 pub mod audience;
 pub mod backfill;
 mod chat;
+pub mod failover;
 pub mod insight;
 pub mod last_view;
-pub mod lineage;
 mod mail;
 pub mod players;
 pub mod replication;
@@ -514,7 +514,7 @@ pub enum PeerRequest {
     /// How far the writes of this life of the receiver have got, and if wanted, which primary it reaches now.
     Position {
         of: NodeLife,
-        asker: Box<lineage::Position>,
+        asker: Box<failover::Position>,
         with_primary: bool,
     },
     /// A large operation on the database from a far node of the same version. The answer is a [`PeerAnswer::Piece`].
@@ -684,7 +684,7 @@ pub enum PeerAnswer {
     Compiled(Vec<Digest>),
     Modder(Box<crate::mods::ModderReport>),
     ModPlayers(Vec<(String, u32)>),
-    Position(Box<lineage::Position>),
+    Position(Box<failover::Position>),
     /// The recording is ready under this number.
     Recorded {
         ticket: u64,

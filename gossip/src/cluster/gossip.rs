@@ -30,7 +30,7 @@ use crate::view::{Report, View};
 /// has a higher heartbeat than when it was forgotten, so gossip accepts it again with all that it states.
 const DEAD_GRACE: Duration = Duration::from_secs(5);
 
-/// The library's failure detector only clears away the dead; `vigil.rs` finds them. It must not learn a pace of heartbeats, because that
+/// The library's failure detector only clears away the dead; `ping_schedule.rs` finds them. It must not learn a pace of heartbeats, because that
 /// changes. With a window of one gap beside five assumed ones, it takes a life for dead after 20 s without a heartbeat, or a little more.
 const DETECTOR_PHI: f64 = 12.0;
 const DETECTOR_WINDOW: usize = 1;

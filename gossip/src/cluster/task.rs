@@ -1,4 +1,4 @@
-//! The task that owns the membership: it feeds gossip, connections, probes and look-ups to the machines (`view.rs`, `vigil.rs`,
+//! The task that owns the membership: it feeds gossip, connections, probes and look-ups to the machines (`view.rs`, `ping_schedule.rs`,
 //! `suspicion.rs`, `own_address.rs`, `rookery-discovery`) and does what they say. It holds no rules.
 //!
 //! At rest it runs when the gossip library has ticked, and has no timer of its own that would wake the node again.
@@ -22,6 +22,7 @@ use crate::identity::{Life, NodeId};
 use crate::member::{MemberState, Members};
 use crate::own_address::{OwnAddress, Verdict};
 use crate::pace::{PARTNERS, Pace};
+use crate::ping_schedule::{self, PingSchedule, Reading};
 use crate::quic::greeting::{DialBack, DialledBack};
 use crate::quic::{CloseCode, DialError, Established};
 use crate::reach::{self, Reach, Tie};
@@ -30,7 +31,6 @@ use crate::report::{ClusterReport, MemberReport, OwnReport, SuspicionReport};
 use crate::suspend_detector::SuspendDetector;
 use crate::suspicion::{self, Sign, Suspicion, TICK, Time, Timeouts};
 use crate::view::{self, Parting, View};
-use crate::vigil::{self, Reading, Vigil};
 
 /// How often gossip's state is read at most. A key's way through the cluster takes longer, so this adds little.
 const READ_EVERY: Duration = Duration::from_millis(50);
@@ -135,7 +135,7 @@ pub(super) fn spawn(
             confirm: timing.confirm,
         })
         .resting(timing.gossip_interval),
-        vigil: Vigil::new(shared.local.peer.node.clone(), timing),
+        ping_schedule: PingSchedule::new(shared.local.peer.node.clone(), timing),
         pace: Pace::default(),
         own_address,
         is_newcomer: true,
@@ -165,7 +165,7 @@ struct Task {
     view: View,
     suspicion: Suspicion,
     discovery: Discovery,
-    vigil: Vigil,
+    ping_schedule: PingSchedule,
     pace: Pace,
     own_address: OwnAddress,
     gossip: Gossip,
@@ -193,7 +193,7 @@ struct Due {
     /// None while gossip has taken no message since it was read.
     read: Option<Time>,
     read_allowed: Time,
-    vigil: Time,
+    ping_schedule: Time,
     discovery: Time,
     chores: Time,
 }
@@ -243,14 +243,14 @@ impl Task {
     }
 
     fn next_wake(&self) -> Time {
-        let due = self.suspicion.next_wake().min(self.due.vigil) + TICK_GRACE;
+        let due = self.suspicion.next_wake().min(self.due.ping_schedule) + TICK_GRACE;
         self.due.read.map_or(due, |read| read.min(due))
     }
 
     async fn wake(&mut self) {
         let (has_ticked, has_received) = self.gossip.take_turns();
         let now = self.shared.now();
-        let is_due = has_ticked || now >= self.suspicion.next_wake().min(self.due.vigil);
+        let is_due = has_ticked || now >= self.suspicion.next_wake().min(self.due.ping_schedule);
         if is_due {
             self.suspicion(suspicion::Input::Wake);
             self.shared
@@ -268,10 +268,10 @@ impl Task {
         if !is_due {
             return;
         }
-        self.keep_vigil();
+        self.send_due_pings();
         self.check_own_address();
         if has_ticked {
-            let partners = self.pace.round(now, self.vigil.is_alert(now));
+            let partners = self.pace.round(now, self.ping_schedule.is_alert(now));
             self.gossip_with_some(partners);
         }
         if now >= self.due.discovery {
@@ -288,7 +288,7 @@ impl Task {
             self.discovery(discovery::Input::Wake { alone, connected });
         }
         if self.discovery.has_dials_waiting(now) {
-            self.due.vigil = self.due.vigil.min(self.due.discovery);
+            self.due.ping_schedule = self.due.ping_schedule.min(self.due.discovery);
         }
         if now >= self.due.chores {
             self.due.chores = now + CHORES_EVERY;
@@ -304,9 +304,9 @@ impl Task {
     }
 
     /// Reads the connections to all members, dials those that have none, and does what the vigil says.
-    fn keep_vigil(&mut self) {
+    fn send_due_pings(&mut self) {
         let (shared, now) = (self.shared.clone(), self.shared.now());
-        let (connected, ran) = (shared.control.connected(), self.vigil.ran(now));
+        let (connected, ran) = (shared.control.connected(), self.ping_schedule.ran(now));
         let read = |(life, _): (Life, MemberState)| {
             let connection = connected.get(&life);
             if connection.is_none() {
@@ -322,18 +322,18 @@ impl Task {
             }
         };
         let (readings, mut effects): (Vec<_>, _) = (self.view.present().map(read).collect(), Vec::new());
-        self.vigil.wake(now, &readings, &mut effects);
-        self.due.vigil = now
-            + if self.vigil.is_waiting() {
+        self.ping_schedule.wake(now, &readings, &mut effects);
+        self.due.ping_schedule = now
+            + if self.ping_schedule.is_waiting() {
                 TICK
             } else {
                 self.timing.gossip_interval
             };
         for effect in effects {
             match effect {
-                vigil::Effect::Ping(node, alert_for) => shared.control.ping(&node, alert_for),
-                vigil::Effect::Doubt(life) => self.suspicion(suspicion::Input::Doubt(life)),
-                vigil::Effect::Broken(node) => {
+                ping_schedule::Effect::Ping(node, alert_for) => shared.control.ping(&node, alert_for),
+                ping_schedule::Effect::Doubt(life) => self.suspicion(suspicion::Input::Doubt(life)),
+                ping_schedule::Effect::Broken(node) => {
                     shared.control.close_silent(&node);
                     shared.links.close(&node, CloseCode::Silent);
                 }
@@ -407,8 +407,8 @@ impl Task {
             Event::Disconnected { life, parting, addrs } => self.disconnected(life, parting, addrs),
             Event::DialFailed => {}
             Event::Alert(by, left) => {
-                if self.vigil.alerted(self.shared.now(), &by, left) {
-                    self.keep_vigil();
+                if self.ping_schedule.alerted(self.shared.now(), &by, left) {
+                    self.send_due_pings();
                     // The last heartbeats of a node that has crashed must be everywhere before it is doubted.
                     self.gossip_with_some(PARTNERS);
                 }
@@ -685,7 +685,7 @@ impl Task {
                     warn!("this node was paused or starved for more than a second and trusts its view less");
                     self.shared.counters.self_late.add(1);
                     // The others' alerts may have come and gone meanwhile.
-                    self.vigil.alert(now);
+                    self.ping_schedule.alert(now);
                 }
             }
         }

@@ -1,4 +1,4 @@
-//! Sends the players of a node that is cut off to the other nodes. `cluster::roll` decides when it is.
+//! Sends the players of a node that is cut off to the other nodes. `cluster::node_leases` decides when it is.
 //!
 //! A node that lacks the store too keeps its players for as long as the others wait for a silent region. After that no win would be paid.
 
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rookery_base::beat;
 use rookery_boxed::boxed;
-use rookery_cluster::roll::Standing;
+use rookery_cluster::node_leases::Standing;
 use rookery_gateway::outbox::Close;
 use rookery_session::hub::Hub;
 

@@ -12,7 +12,7 @@ use ring::digest;
 use rookery_boxed::boxed;
 use rookery_mods::Mods;
 pub use rookery_mods::TOKEN_PREFIX;
-use rookery_store::{OPERATORS_MAX, OperatorRow, Sign, Store, StoreError};
+use rookery_store::{OPERATORS_MAX, OperatorRow, Store, StoreError, Watched};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -131,8 +131,8 @@ impl Tokens {
 
     /// Returns when the database may have other tokens than those with this mark.
     async fn while_current(&self, mark: Option<u64>) {
-        while let Some(pulse) = self.store.pulse(Sign::Operators, READ_EVERY).await
-            && Some(pulse.mark) == mark
+        while let Some(change_poll) = self.store.change_poll(Watched::Operators, READ_EVERY).await
+            && Some(change_poll.mark) == mark
         {
             self.known.send_modify(|known| known.read_at = Some(Instant::now()));
         }

@@ -7,10 +7,10 @@ mod admission;
 mod changing;
 mod claim;
 mod device;
-mod doubting;
 mod gates;
 mod guessing;
 mod linking;
+mod recheck;
 mod refresh;
 mod rewriting;
 mod sanctions;
@@ -32,7 +32,7 @@ use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::players::{Access, PasswordChange};
 use rookery_store::{
     Account, AccountOutcome, Basis, Claimant, CredentialKind, CredentialRow, NewAccount, NewCredential, NewFamily,
-    OnExisting, Player, Sign, Store, StoreError,
+    OnExisting, Player, Store, StoreError, Watched,
 };
 use tokio::sync::{broadcast, watch};
 use tokio_util::sync::CancellationToken;
@@ -215,16 +215,16 @@ impl Accounts {
         let mut swept_at = Instant::now();
         let mut losses = self.store.losses();
         loop {
-            let pulse = tokio::select! {
+            let change_poll = tokio::select! {
                 () = shutdown.cancelled() => return,
-                pulse = self.store.pulse(Sign::Access, READ_REVOCATIONS_EVERY) => pulse,
+                change_poll = self.store.change_poll(Watched::Access, READ_REVOCATIONS_EVERY) => change_poll,
                 // It is another server, whose clock may be behind.
                 Ok(()) = losses.changed() => {
                     since_ms = 0;
                     None
                 }
             };
-            let read = match pulse.filter(|pulse| pulse.mark < since_ms) {
+            let read = match change_poll.filter(|change_poll| change_poll.mark < since_ms) {
                 Some(unchanged) => Ok(unchanged.now_ms),
                 None => self.read_revocations(since_ms).await,
             };

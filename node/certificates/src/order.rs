@@ -9,7 +9,7 @@ use instant_acme::{
     OrderStatus, RetryPolicy,
 };
 use rookery_cluster::context::NodeContext;
-use rookery_store::PULSE_EVERY;
+use rookery_store::POLL_EVERY;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
@@ -299,7 +299,7 @@ impl Attempt<'_> {
         }
         if self.context.config().cluster.secret.is_some() {
             // A node that has just started may be unknown to gossip yet.
-            sleep(PULSE_EVERY).await;
+            sleep(POLL_EVERY).await;
         }
         let (mut members, claim) = (self.context.cluster().members(), self.claim.to_string());
         let spread = members.wait_for(|members| {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use rookery_cluster::context::NodeContext;
-use rookery_store::{AcmeRow, PULSE_EVERY, Sign, StoreError};
+use rookery_store::{AcmeRow, POLL_EVERY, StoreError, Watched};
 use tokio::sync::{Mutex, watch};
 use tracing::{debug, warn};
 
@@ -68,7 +68,7 @@ impl Vault {
         loop {
             self.context
                 .store()
-                .until_changed(Sign::Acme, PULSE_EVERY, &mut seen)
+                .until_changed(Watched::Acme, POLL_EVERY, &mut seen)
                 .await;
             let _turn = self.turn.lock().await;
             if let Err(error) = self.read().await {

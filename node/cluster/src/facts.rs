@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use rookery_gossip::{Member, MemberState, Members};
 use rookery_protocol::Digest;
-use rookery_protocol::peer::lineage::Position;
+use rookery_protocol::peer::failover::Position;
 
 /// The version of its binary, which [`Release::of`] reads.
 pub const VERSION: &str = "ver";
@@ -45,10 +45,10 @@ pub const UNWRITABLE: &str = "nowrite";
 pub const MODULES: &str = "mods";
 /// The modules of which it serves an older version than the newest, by [`outdated_fact`].
 pub const OUTDATED: &str = "outdated";
-/// Whether its last reading of the roll was [`ROLL_FINE`] or [`ROLL_OVERDUE`]. A node that states this tells its witnesses of each renewal.
-pub const ROLL: &str = "roll";
-pub const ROLL_FINE: &str = "fine";
-pub const ROLL_OVERDUE: &str = "overdue";
+/// Whether its last reading of the roll was [`LEASES_FINE`] or [`LEASES_OVERDUE`]. A node that states this tells its witnesses of each renewal.
+pub const NODE_LEASES: &str = "roll";
+pub const LEASES_FINE: &str = "fine";
+pub const LEASES_OVERDUE: &str = "overdue";
 
 /// How its stop has gone: [`STOP_UNDER_WAY`], [`STOP_CLEAN`], or a sentence that names the matches which it loses.
 pub const STOP: &str = "stop";

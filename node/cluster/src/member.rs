@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 use super::draining::Draining;
 use super::facts::{region_of, zone_fact};
-use super::roll::{Roll, Standing};
+use super::node_leases::{Roll, Standing};
 use crate::context::NodeContext;
 
 /// How often a node checks whether it trusts its view again.
@@ -34,7 +34,7 @@ pub struct LocalMember {
     pub(super) is_down_here: AtomicBool,
     region: Option<String>,
     draining: Draining,
-    pub(super) roll: Roll,
+    pub(super) node_leases: Roll,
     /// The step of its start that keeps the node from being ready, as `/readyz` reports it.
     pub(super) preparing: Mutex<Option<String>>,
     /// Why this newcomer was not admitted. It stands until a peer admits it: the one that refused it may just be restarting.
@@ -71,7 +71,7 @@ impl LocalMember {
         Self {
             unsupported_since_ms: Mutex::default(),
             is_down_here: AtomicBool::new(false),
-            roll: Roll::new(&context.config().timing()),
+            node_leases: Roll::new(&context.config().timing()),
             preparing: Mutex::default(),
             not_admitted: Mutex::default(),
             changed: watch::Sender::default(),

@@ -9,7 +9,7 @@ use rookery_boxed::boxed;
 use rookery_gossip::{Reach, RefusedPeer, SourceStatus};
 
 use super::member::LocalMember;
-use super::roll::Standing;
+use super::node_leases::Standing;
 
 /// The words by which a peer's refusal takes back that it has admitted this node. Other releases read them, so do not reword them.
 pub const ADMITTED_IN_DOUBT: &str = "admitted during an outage";

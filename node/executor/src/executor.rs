@@ -38,10 +38,10 @@ use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::task::TaskTracker;
 
-pub use self::callbacks::{Callbacks, EffectOf, ImageToSave, Taped};
+pub use self::callbacks::{Callbacks, EffectOf, ImageToSave, RecordedPiece};
 pub use self::command::Footing;
 use self::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, busy};
-pub use self::command::{Frozen, FrozenSleeper, Seats, SuspendedMatch, SuspendedRoom, Switch, TapeOrder};
+pub use self::command::{Frozen, FrozenSleeper, RecordingOrder, Seats, SuspendedMatch, SuspendedRoom, Switch};
 pub use self::new_match::{NewMatch, Origin, Restored, WokenRoom};
 pub use self::shard::Listing;
 use rookery_cluster::directory::Tenure;
@@ -52,7 +52,7 @@ use rookery_runtime::wasm::Module;
 use rookery_runtime::wasm::profile::Samples;
 
 use self::shard::{Shard, Threads};
-use self::worker::station::Station;
+use self::worker::worker_cell::WorkerCell;
 use self::worker::{Place, Worker};
 use super::fence::Fence;
 use super::primary::OwnerInput;
@@ -93,7 +93,7 @@ impl Executor {
         let homes = (0..self.threads.homes().len()).map(Place::Home);
         for place in homes.chain((0..self.threads.slow.len()).map(Place::Slow)) {
             let worker = self.worker(place, Arc::clone(callbacks), fence.clone());
-            Station::open(worker, Arc::clone(&self.running), tasks.clone())?;
+            WorkerCell::open(worker, Arc::clone(&self.running), tasks.clone())?;
         }
         Ok(())
     }
@@ -271,7 +271,7 @@ impl Executor {
 
     /// The store has answered a write of a zone, see [`Room::written`](crate::room::Room::written).
     pub fn zone_written(&self, match_id: MatchId, epoch: u64, lost: Option<Vec<PlayerId>>) {
-        self.control(match_id, ControlCommand::LedgerWritten { epoch, lost });
+        self.control(match_id, ControlCommand::LogWritten { epoch, lost });
     }
 
     /// Has all zones follow the settings of their worlds. One that is being moved or upgraded misses this.
@@ -495,8 +495,9 @@ impl Executor {
     }
 
     /// Gives an order about the tape of a match, and returns when it is carried out. It is lost if too many commands wait.
-    pub async fn order_tape(&self, match_id: MatchId, order: TapeOrder) {
-        self.ask(match_id, |reply| ControlCommand::Tape { order, reply }).await;
+    pub async fn order_recording(&self, match_id: MatchId, order: RecordingOrder) {
+        self.ask(match_id, |reply| ControlCommand::RecordingBuffer { order, reply })
+            .await;
     }
 
     /// Has the recording of a match kept that others have marked as lost.

@@ -344,7 +344,7 @@ impl Primary {
             | RoomEffect::Arrived { .. }
             | RoomEffect::Seated { .. }
             | RoomEffect::Reserved(_)
-            | RoomEffect::Ledger(_)
+            | RoomEffect::WriteLog(_)
             | RoomEffect::Over(_) => true,
             // A match that continues from a save is a new incarnation, whatever the save includes. The last one is the result.
             RoomEffect::Save(_) => room.match_end().is_some(),

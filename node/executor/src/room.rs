@@ -32,7 +32,6 @@ mod effect;
 mod gateways;
 mod grace;
 mod inputs;
-mod ledger;
 mod lifecycle;
 mod log;
 mod mail;
@@ -48,6 +47,7 @@ mod tick_pace;
 mod transfers;
 mod upgrade_watch;
 mod waiting;
+mod write_log;
 mod zone;
 
 use std::collections::VecDeque;
@@ -79,7 +79,7 @@ use self::copying::Copying;
 pub(crate) use self::copying::KNOWS_ALL_RECORDS;
 pub use self::drowsiness::Awake;
 use self::drowsiness::Drowsiness;
-pub use self::effect::{HandedRoom, JournalWrite, LedgerWrite, MatchEnd, RoomEffect, SavedImage, SavedState};
+pub use self::effect::{HandedRoom, JournalWrite, LogWrite, MatchEnd, RoomEffect, SavedImage, SavedState};
 use self::grace::Grace;
 use self::inputs::Inputs;
 pub use self::inputs::{INPUT_DROPPED, INPUT_SLOWED};
@@ -347,7 +347,7 @@ impl Room {
             return;
         }
         let resumption = self.life.open(now_ms);
-        self.renew_ledger(self.game.part().is_consistent() || resumption != Some(Resumption::Restored));
+        self.renew_write_log(self.game.part().is_consistent() || resumption != Some(Resumption::Restored));
         if self.life.is_over() {
             if resumption.is_some() {
                 // Its last writes and mail may not have left the previous owner. The match logic is not called any more.

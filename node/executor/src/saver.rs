@@ -17,7 +17,7 @@ use rookery_store::{Save, StoreError};
 use tokio::sync::{Notify, mpsc, watch};
 
 use super::executor::{Executor, ImageToSave};
-use super::room::LedgerWrite;
+use super::room::LogWrite;
 
 /// States that wait. A match has only one save in progress. When the queue is full a state is refused, and the match is
 /// saved again after a pause.
@@ -107,7 +107,7 @@ impl Saver {
     }
 
     /// Queues a write of a zone.
-    pub fn write_zone(&self, match_id: MatchId, epoch: u64, write: Arc<LedgerWrite>) {
+    pub fn write_zone(&self, match_id: MatchId, epoch: u64, write: Arc<LogWrite>) {
         self.progress.waiting.fetch_add(1, Ordering::AcqRel);
         if self.zones.send((match_id, epoch, write)).is_err() {
             self.progress.settle(1);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use rookery_base::beat;
 use rookery_ownership::audit::{Audit, Finding};
 use rookery_protocol::{MatchId, NodeLife};
-use rookery_store::{MatchStatus, Sign, StoreError};
+use rookery_store::{MatchStatus, StoreError, Watched};
 
 use crate::matches::Matches;
 
@@ -21,8 +21,8 @@ impl Matches {
         loop {
             let has_none = || self.executor.owned() == 0 && self.executor.ending().is_empty();
             if has_none() {
-                let pulse = self.context.store().pulse(Sign::Running, COMPARE_EVERY).await;
-                if pulse.is_some_and(|pulse| pulse.mark == 0) && has_none() {
+                let change_poll = self.context.store().change_poll(Watched::Running, COMPARE_EVERY).await;
+                if change_poll.is_some_and(|change_poll| change_poll.mark == 0) && has_none() {
                     audit = Audit::default();
                     continue;
                 }

@@ -12,11 +12,11 @@ use rookery_cluster::directory::{ClusterDirectory, Tenure};
 use rookery_cluster::member::node_id;
 use rookery_cluster::retry;
 use rookery_executor::Executor;
-use rookery_executor::executor::{Callbacks, EffectOf, ImageToSave, Taped};
+use rookery_executor::executor::{Callbacks, EffectOf, ImageToSave, RecordedPiece};
 use rookery_executor::lanes::Lanes;
 use rookery_executor::log_limit::one_line;
 use rookery_executor::primary::PrimaryIo;
-use rookery_executor::room::{LedgerWrite, MatchEnd};
+use rookery_executor::room::{LogWrite, MatchEnd};
 use rookery_executor::saver::Saver;
 use rookery_protocol::client::LastCommits;
 use rookery_protocol::mods::is_mod;
@@ -195,7 +195,7 @@ impl Callbacks for ExecutorHost {
         self.parts.mail.summon(sender, name);
     }
 
-    fn write_zone(&self, match_id: MatchId, epoch: u64, write: Arc<LedgerWrite>) {
+    fn write_zone(&self, match_id: MatchId, epoch: u64, write: Arc<LogWrite>) {
         self.parts.saver.write_zone(match_id, epoch, write);
     }
 
@@ -307,11 +307,11 @@ impl Callbacks for ExecutorHost {
             && of.is_none_or(|of| of.may_record())
     }
 
-    fn taped(&self, taped: Taped) {
-        self.parts.recorder.add(taped);
+    fn recorded_piece(&self, recorded_piece: RecordedPiece) {
+        self.parts.recorder.add(recorded_piece);
     }
 
-    fn tape_ended(&self, match_id: MatchId) {
+    fn recording_ended(&self, match_id: MatchId) {
         self.parts.recorder.forget(match_id);
     }
 
@@ -493,7 +493,7 @@ async fn write_end(context: &NodeContext, records: &Records, logs: &Logs, end: E
         if let Committed::Refused(why) = committed {
             let occurrence = Occurrence::new(TroubleKind::RequestFailed, format!("a last commit was refused, {why}"));
             logs.trouble(match_id, &module, &occurrence);
-            logs.close_ledger(match_id);
+            logs.close_trouble_counts(match_id);
         }
         commits::note(context.metrics(), logs, match_id, committed);
     };

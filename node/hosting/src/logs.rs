@@ -4,8 +4,8 @@
 //! Invariant: a line leaves this node's memory only when the store has it, or when it is among the oldest of too many. What waits is lost
 //! with the node. The lines of a mod go to its modder's log instead.
 
-mod ledger;
 mod trouble;
+mod trouble_counts;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -23,9 +23,9 @@ use rookery_protocol::{MatchId, PlayerId};
 use rookery_runtime::matches::machine::LogLevel;
 use rookery_store::{LogRow, Store, StoreError};
 
-use self::ledger::Ledger;
-pub use self::ledger::merged;
 pub use self::trouble::current_trouble;
+use self::trouble_counts::TroubleCounts;
+pub use self::trouble_counts::merged;
 use crate::modules::unavailable;
 
 /// How long the first of a match's lines waits for more, and how often that is looked at.
@@ -49,7 +49,7 @@ struct Waiting {
     last_us: u64,
     /// The visitors for whom matches are logging at this moment.
     visitors: BTreeMap<MatchId, PlayerId>,
-    ledger: Ledger,
+    trouble_counts: TroubleCounts,
 }
 
 #[derive(Debug, Default)]
@@ -211,7 +211,7 @@ impl Logs {
 
     /// Writes the lines of a match that is over. If the store does not take them they wait as others do.
     pub async fn write_of(&self, match_id: MatchId) {
-        self.close_ledger(match_id);
+        self.close_trouble_counts(match_id);
         let rows = self
             .waiting
             .lock()
@@ -225,7 +225,7 @@ impl Logs {
 
     /// Writes all lines, before the node stops.
     pub async fn write_all(&self) {
-        self.close_ledgers(|_| true);
+        self.close_trouble_counts_where(|_| true);
         let last_us = self.waiting.lock().last_us;
         self.write_due(last_us).await;
     }

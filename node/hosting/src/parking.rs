@@ -5,13 +5,13 @@
 //! are one compare-and-swap each. Between them no node runs the match, and after the second its image is void.
 //!
 //! A match that nobody needs is given up and claimed in the same way, while its clock goes on: `sleep` puts it to sleep, `wake` wakes it,
-//! `alarms` does so for its timers, `owed` sees to its upgrade, `packed` is what is stored, and `seats` reads it.
+//! `alarms` does so for its timers, `pending_upgrade` sees to its upgrade, `packed` is what is stored, and `seats` reads it.
 //! docs/internals/sleep.md has that design.
 
 mod alarms;
 mod image;
-mod owed;
 mod packed;
+mod pending_upgrade;
 mod queue;
 mod resume;
 mod seats;

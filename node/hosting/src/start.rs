@@ -23,7 +23,7 @@ use rookery_protocol::mods::{is_marked, is_mod};
 use rookery_protocol::trouble::{Occurrence, TroubleKind};
 use rookery_runtime::matches::part::HostPart;
 use rookery_runtime::wasm::Module;
-use rookery_store::{Cas, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus, Saved, Sign};
+use rookery_store::{Cas, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus, Saved, Watched};
 use tokio::task::JoinSet;
 
 use self::tries::Tries;
@@ -53,14 +53,18 @@ impl Matches {
     pub async fn start_what_waits(self: Arc<Self>) {
         let (mut tries, mut starting, mut after) = (Tries::default(), JoinSet::new(), None);
         loop {
-            let pulse = self.context.store().pulse(Sign::Starting, STARTING_EVERY).await;
+            let change_poll = self
+                .context
+                .store()
+                .change_poll(Watched::Starting, STARTING_EVERY)
+                .await;
             while let Some(ended) = starting.try_join_next() {
                 match ended {
                     Ok(match_id) => tries.ended(self.context.now_ms(), match_id, rand::random()),
                     Err(error) => tracing::error!(%error, "the start of a match ended early"),
                 }
             }
-            if pulse.is_some_and(|pulse| pulse.mark == 0) {
+            if change_poll.is_some_and(|change_poll| change_poll.mark == 0) {
                 after = None;
                 self.context
                     .metrics()

@@ -226,7 +226,7 @@ pub(super) async fn switch(matches: &Matches, match_id: MatchId, module: Module,
     match pin_until_known(matches, &pin).await {
         Cas::Done => {
             // Trouble that the new version still has is news to its author.
-            matches.logs.close_ledger(match_id);
+            matches.logs.close_trouble_counts(match_id);
             matches.executor.thaw(match_id, epoch);
             // Whoever hears of the upgrade must find the new version in lists.
             matches.executor.listed(match_id).await;

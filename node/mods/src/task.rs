@@ -8,7 +8,7 @@ use rookery_base::clock::boot_ms;
 use rookery_base::{backoff, beat};
 use rookery_boxed::boxed;
 use rookery_config::{Quota, Size};
-use rookery_store::{ModChange, PULSE_EVERY, Sign, StoreError};
+use rookery_store::{ModChange, POLL_EVERY, StoreError, Watched};
 
 use crate::meters::fair_level;
 use crate::modder::Modder;
@@ -39,7 +39,11 @@ impl Mods {
     async fn keep_following(&self) {
         let mut losses = self.store.losses();
         loop {
-            let mark = self.store.pulse(Sign::Mods, PULSE_EVERY).await.map(|pulse| pulse.mark);
+            let mark = self
+                .store
+                .change_poll(Watched::Mods, POLL_EVERY)
+                .await
+                .map(|change_poll| change_poll.mark);
             let has_lost = losses.has_changed().unwrap_or_default();
             losses.mark_unchanged();
             if *self.store.up().borrow() || has_lost {

@@ -14,7 +14,7 @@ use rookery_config::signature::Keys;
 use rookery_hosting::modules::Modules;
 use rookery_protocol::Digest;
 use rookery_protocol::error::Refusal;
-use rookery_store::{PULSE_EVERY, Sign};
+use rookery_store::{POLL_EVERY, Watched};
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -181,7 +181,7 @@ impl Releases {
         let (store, mark) = (self.0.context.store(), || self.last_read().state.mark);
         loop {
             tokio::select! {
-                () = store.until_sign(Sign::Releases, PULSE_EVERY, |pulse| pulse.mark != mark()) => {}
+                () = store.until_watched(Watched::Releases, POLL_EVERY, |change_poll| change_poll.mark != mark()) => {}
                 () = self.0.wanted.notified() => {}
             }
             let began = Instant::now();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use rookery_base::metrics::{MeshFigures, MeshLimit, Metrics};
-use rookery_cluster::roll::Standing;
+use rookery_cluster::node_leases::Standing;
 use rookery_gossip::MemberState;
 use rookery_platform::clock::process_cpu;
 

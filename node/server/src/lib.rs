@@ -314,10 +314,10 @@ impl Node {
             &rookery_cluster::relay::build(),
         )?;
         let judge = Arc::clone(&admission);
-        parts.lineage.distrust(Box::new(move |life| judge.is_unproven(life)));
-        let (lineage, restored) = (Arc::clone(&parts.lineage), fault.clone());
+        parts.failover.distrust(Box::new(move |life| judge.is_unproven(life)));
+        let (failover, restored) = (Arc::clone(&parts.failover), fault.clone());
         context.spawn(async move {
-            lineage.keep().await;
+            failover.keep().await;
             let _ = restored.try_send(DatabaseWentBack.into());
         });
         rookery_cluster::settings::state(&context);

@@ -12,8 +12,8 @@ use rookery_backend::{Backend, BackendParts};
 use rookery_cluster::clocks::Clocks;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::directory::ClusterDirectory;
+use rookery_cluster::failover::Failover;
 use rookery_cluster::leader::Leader;
-use rookery_cluster::lineage::Lineage;
 use rookery_cluster::member::LocalMember;
 use rookery_cluster::peers::{AnswerPeers, Peers};
 use rookery_cluster::relay::Relay;
@@ -60,7 +60,7 @@ pub(super) struct Parts {
     pub peers: Peers,
     pub directory: Arc<ClusterDirectory>,
     pub leader: Arc<Leader>,
-    pub lineage: Arc<Lineage>,
+    pub failover: Arc<Failover>,
     pub clocks: Arc<Clocks>,
     pub matches: Arc<Matches>,
     pub records: Arc<Records>,
@@ -83,13 +83,13 @@ pub(super) fn build(
     mesh: &Arc<PeerHandler>,
     tasks: &TaskTracker,
 ) -> std::io::Result<Parts> {
-    context.spawn(context.store().clone().keep_pulse(context.local().clone()));
+    context.spawn(context.store().clone().run_change_poll(context.local().clone()));
 
     context.spawn(Arc::clone(context.mods()).run());
 
     // Cluster: the members, the other nodes' answers, the directory, the leader.
     let member = Arc::new(LocalMember::new(Arc::clone(context)));
-    context.spawn(Arc::clone(&member).call_roll());
+    context.spawn(Arc::clone(&member).watch_node_leases());
     context.spawn(Arc::clone(&member).compare_writes());
     let here: Arc<dyn AnswerPeers> = Arc::clone(mesh) as _;
     let peers = Peers::new(Arc::clone(context), here);
@@ -146,7 +146,7 @@ pub(super) fn build(
     ));
     context.spawn(Arc::clone(&matches).keep_mods());
     let held = Arc::clone(&matches);
-    let lineage = Lineage::new(Arc::clone(context), peers.clone(), Box::new(move |id| held.has(id)));
+    let failover = Failover::new(Arc::clone(context), peers.clone(), Box::new(move |id| held.has(id)));
     let mail = MailRouter::new(&matches);
     let records = Records::start(context);
     let logs = Arc::clone(matches.logs());
@@ -284,7 +284,7 @@ pub(super) fn build(
         member: Arc::clone(&member),
         directory: Arc::clone(&directory),
         matches: Arc::clone(&matches),
-        lineage: Arc::clone(&lineage),
+        failover: Arc::clone(&failover),
         relay,
         mail,
         recordings,
@@ -301,7 +301,7 @@ pub(super) fn build(
         peers,
         directory,
         leader,
-        lineage,
+        failover,
         clocks,
         matches,
         records,

@@ -14,7 +14,7 @@ use rookery_base::wire::Wire;
 use rookery_cluster::channels::{CHAT, DIRECTORY, DOWN, MAIL, MODULES_GROUP, RELAY, REPLICATION, SNAPSHOTS, UP};
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::directory::ClusterDirectory;
-use rookery_cluster::lineage::Lineage;
+use rookery_cluster::failover::Failover;
 use rookery_cluster::member::{LocalMember, life_of};
 use rookery_cluster::peers::AnswerPeers;
 use rookery_cluster::relay::Relay;
@@ -49,7 +49,7 @@ pub(super) struct Receivers {
     pub member: Arc<LocalMember>,
     pub directory: Arc<ClusterDirectory>,
     pub matches: Arc<Matches>,
-    pub lineage: Arc<Lineage>,
+    pub failover: Arc<Failover>,
     pub relay: Arc<Relay>,
     pub mail: Arc<MailRouter>,
     pub recordings: Arc<Recordings>,
@@ -163,7 +163,7 @@ impl Inbound for PeerHandler {
                 if let PeerRequest::Position { asker, .. } = &request
                     && let (Some(node), Some(life)) = (self.node.get(), life_of(&from))
                 {
-                    node.lineage.hear(life, asker);
+                    node.failover.hear(life, asker);
                 }
                 let answer = self.answer(request);
                 Box::pin(async move { peer::encode(&answer.await) })
@@ -433,7 +433,7 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
         PeerRequest::Position { of, .. } if of != *node.context.local() => PeerAnswer::NotHere,
         PeerRequest::Position {
             asker, with_primary, ..
-        } => node.lineage.answer(&asker, with_primary).await,
+        } => node.failover.answer(&asker, with_primary).await,
         PeerRequest::Relayed(question) => node.relay.request(&question).await,
         PeerRequest::Holdings => PeerAnswer::Holdings(node.balancer.holdings()),
         PeerRequest::Shed { orders } => node.balancer.shed(orders).await,

@@ -130,7 +130,7 @@ impl std::fmt::Debug for Session {
 
 /// The owner of a match announces that a session's player was transferred to it.
 #[derive(Debug, Clone)]
-pub struct Arrival {
+pub struct IncomingTransfer {
     /// The match that they left.
     pub from: MatchId,
     pub to: MatchId,
@@ -313,8 +313,8 @@ impl Session {
     /// The owner of a match announces that the player was transferred to it. The session follows, with two exceptions:
     /// it is in that match already or has asked for a seat, or it has a seat in the match they came from, which was
     /// restored and does not know that they left.
-    pub fn player_arrived(self: &Arc<Self>, arrival: Arrival) {
-        let Arrival { from, to, owner, epoch } = arrival;
+    pub fn player_arrived(self: &Arc<Self>, transfer: IncomingTransfer) {
+        let IncomingTransfer { from, to, owner, epoch } = transfer;
         let (there, left) = {
             let matches = self.matches();
             (matches.contains_key(&to), matches.get(&from).cloned())

@@ -18,10 +18,10 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::News;
+use crate::change_poll::watched::Waiters;
 use crate::grouped::{Key, Kind, Rank};
 use crate::lanes::lane_of;
 use crate::losses::enrolled::Enrolled;
-use crate::pulse::sign::Waiters;
 use crate::relay::carrier::Carrier;
 
 /// The timeout of the few operations that transfer a whole component.

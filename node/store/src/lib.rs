@@ -13,6 +13,7 @@ mod audit;
 mod basis;
 pub mod boards;
 mod by_clock;
+mod change_poll;
 mod chat;
 mod claims;
 mod commits;
@@ -41,6 +42,7 @@ mod mods;
 mod modules;
 mod names;
 mod namesakes;
+mod node_leases;
 mod nodes;
 mod openings;
 mod operations;
@@ -53,7 +55,6 @@ pub mod personal;
 mod places;
 mod players;
 mod provider_tokens;
-mod pulse;
 mod recorded;
 mod recordings;
 mod records;
@@ -63,7 +64,6 @@ pub mod releases;
 mod renames;
 mod reset_codes;
 mod rewrites;
-mod roll;
 mod roster;
 mod run_times;
 mod samples;
@@ -94,6 +94,8 @@ pub use self::acme::AcmeRow;
 pub use self::audit::{AuditQuery, AuditRow};
 pub use self::basis::Basis;
 pub use self::boards::SeenScore;
+pub use self::change_poll::POLL_EVERY;
+pub use self::change_poll::watched::{Polled, Watched};
 pub use self::chat::{ChannelView, ChatSweep, Line, NewLine, WrittenLine};
 pub use self::claims::AccountClaim;
 pub use self::commits::counters::{SeenCounter, check_counter};
@@ -129,6 +131,7 @@ pub use self::modules::{
 };
 pub use self::names::ClaimError;
 pub use self::namesakes::Namesakes;
+pub use self::node_leases::{NodeLeaseRow, PairCount, Renewed, Report};
 pub use self::nodes::{NodeLife, NodeRow, Registration};
 pub use self::openings::{GatedOpening, lets_pass};
 pub use self::operations::OPERATIONS;
@@ -142,8 +145,6 @@ pub use self::players::{
     Revocations, Rotation, ShownToken,
 };
 pub use self::provider_tokens::{DueToken, ProviderToken};
-pub use self::pulse::PULSE_EVERY;
-pub use self::pulse::sign::{Pulse, Sign};
 pub use self::recorded::{Appended, NewPiece, RecordedMatch, RecordingBound, RecordingLimits, StoredPiece};
 pub use self::records::{RECORD_PLAYERS_MAX, RecordQuery, RecordRow};
 pub use self::relations::{
@@ -152,7 +153,6 @@ pub use self::relations::{
 pub use self::renames::{Rename, RenameLimit, RenameOutcome, Renamed};
 pub use self::reset_codes::{CodeAdded, NewResetCode};
 pub use self::rewrites::{KnownSignIn, LostSignIn};
-pub use self::roll::{PairCount, Renewed, Report, RollRow};
 pub use self::roster::{PlayerRow, Roster};
 pub use self::samples::{SAMPLES_KEPT_MS, SampleRow};
 pub use self::sanctions::{Claimant, Sanction, SanctionKind};
@@ -165,7 +165,7 @@ pub use self::tickets::{
     BackfillClaim, Claim, Claimed, DepthRow, FormedPlayer, NewTicket, NewTickets, PoolRow, QueueOutcome, SweepOutcome,
     TicketRow, TicketStatus,
 };
-pub use self::upgrades::{LeftBehind, MissedUpgrade, OwedUpgrade};
+pub use self::upgrades::{LeftBehind, MissedUpgrade, PendingUpgrade};
 pub use self::values::{Expect, Scan, ValueChange, ValueKey, ValueRow, ValueWrite, WriteOutcome};
 pub use self::zones::ZoneRow;
 

@@ -1,5 +1,5 @@
 //! Finds out whether PostgreSQL lacks writes that it has acknowledged, and records the span that is gone. The counters are those of
-//! [`rookery_database::gate`]; `rookery_cluster::lineage` decides what follows from them.
+//! [`rookery_database::gate`]; `rookery_cluster::failover` decides what follows from them.
 //!
 //! All of this runs while other statements are held back, also on far nodes. So each write is one statement, and may be repeated.
 
@@ -15,7 +15,7 @@ use rookery_boxed::boxed;
 use rookery_database::gate::{Gate, inspecting};
 use rookery_database::ranking::{self, HostWatch};
 use rookery_protocol::NodeLife;
-use rookery_protocol::peer::lineage::{Position, Primary};
+use rookery_protocol::peer::failover::{Position, Primary};
 use serde_json::json;
 use ulid::Ulid;
 

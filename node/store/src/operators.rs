@@ -34,7 +34,7 @@ pub struct OperatorRow {
 }
 
 impl OperatorRow {
-    /// Its part of the mark of [`Sign::Operators`](crate::Sign::Operators). A token never changes.
+    /// Its part of the mark of [`Watched::Operators`](crate::Watched::Operators). A token never changes.
     pub fn mark(&self) -> u64 {
         self.created_at + 1
     }

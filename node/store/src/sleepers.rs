@@ -85,7 +85,7 @@ pub struct SleeperCount {
     pub all: u64,
     pub troubled: u64,
     /// The matches that have woken, and whose upgrade has no outcome yet.
-    pub owed_upgrades: u64,
+    pub pending_upgrades: u64,
 }
 
 /// Each row `[id, epoch, time until it wakes, players, label, awaited, where its state begins in $3, its length]`.
@@ -301,7 +301,7 @@ impl Store {
         Ok(SleeperCount {
             all: row.unsigned("sleepers")?,
             troubled: row.unsigned("troubled")?,
-            owed_upgrades: row.unsigned("owed")?,
+            pending_upgrades: row.unsigned("owed")?,
         })
     }
 

@@ -30,7 +30,7 @@ pub struct MissedUpgrade {
 
 /// An upgrade that a match was to get when it woke, and that has no outcome yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct OwedUpgrade {
+pub struct PendingUpgrade {
     pub id: MatchId,
     pub to: Digest,
     pub is_forced: bool,
@@ -159,9 +159,9 @@ impl Store {
     }
 
     /// The upgrades that have been owed for at least this long.
-    pub async fn owed_upgrades(&self, for_ms: u64) -> Result<Vec<OwedUpgrade>, StoreError> {
+    pub async fn pending_upgrades(&self, for_ms: u64) -> Result<Vec<PendingUpgrade>, StoreError> {
         let owed = |row: &Row| {
-            Ok(OwedUpgrade {
+            Ok(PendingUpgrade {
                 id: row.parse("id")?,
                 to: row.parse("digest")?,
                 is_forced: row.unsigned("is_forced")? != 0,

@@ -27,7 +27,7 @@ impl ZoneRow {
         self.owner.generation == super::matches::row::PARKED_GENERATION && !self.is_sleeping()
     }
 
-    /// Its part of the mark of [`Sign::Zones`](crate::Sign::Zones).
+    /// Its part of the mark of [`Watched::Zones`](crate::Watched::Zones).
     pub fn mark(&self) -> u64 {
         2 * self.epoch + u64::from(self.status == MatchStatus::Running)
     }

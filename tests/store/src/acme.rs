@@ -22,5 +22,8 @@ async fn the_state_of_acme_changes_only_from_the_revision_that_was_read(place: &
     assert_eq!(store.read_acme().await.unwrap(), [row(0, u32::MAX), row(1, 5)]);
     store.sweep_acme(1, 0).await.unwrap();
     assert_eq!(store.read_acme().await.unwrap(), [row(1, 5)]);
-    assert_eq!(store.read_signs(&node("a", 1), &[Sign::Acme]).await.unwrap()[0].mark, 6);
+    assert_eq!(
+        store.read_watched(&node("a", 1), &[Watched::Acme]).await.unwrap()[0].mark,
+        6
+    );
 }

@@ -138,7 +138,7 @@ async fn no_statement_about_a_node_reads_the_sleepers(place: &Place) {
             continue;
         }
         let mut given = exceptions.arguments(&statement);
-        if statement.is_called("pulse.rs PULSE") {
+        if statement.is_called("change_poll.rs CHANGE_POLL") {
             // Asks for all signs.
             given.insert(3, "-1".into());
         }

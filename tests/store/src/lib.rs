@@ -124,6 +124,7 @@ suite! {
 
 mod acme;
 mod boards;
+mod change_poll;
 mod chat;
 mod commits;
 mod content;
@@ -141,6 +142,7 @@ mod migrations;
 mod mods;
 mod modules;
 mod names;
+mod node_leases;
 mod opening;
 mod operators;
 mod owned;
@@ -149,12 +151,10 @@ mod pairs;
 mod passwords;
 mod personal;
 mod players;
-mod pulse;
 mod recorded;
 mod records;
 mod relations;
 mod releases;
-mod roll;
 mod samples;
 mod shares;
 mod sleepers;

@@ -125,8 +125,8 @@ async fn an_activation_writes_all_or_nothing(place: &Place) {
     assert_eq!((state.active, state.releases), (Some(1), vec![release.release]));
     assert_eq!(store.list_boards().await.unwrap().len(), 2);
     assert_eq!(store.release_outcome("request 1").await.unwrap().unwrap(), "outcome 1");
-    let pulses = store.read_signs(&node("a", 1), &[Sign::Releases]).await.unwrap();
-    assert!(state.mark > 0 && pulses[0].mark == state.mark);
+    let polls = store.read_watched(&node("a", 1), &[Watched::Releases]).await.unwrap();
+    assert!(state.mark > 0 && polls[0].mark == state.mark);
 }
 
 async fn of_concurrent_activations_one_takes_effect(place: &Place) {

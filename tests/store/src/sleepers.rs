@@ -148,7 +148,7 @@ async fn an_alarm_is_due_at_its_time_and_gives_up_after_failures(place: &Place) 
         SleeperCount {
             all: 3,
             troubled: 1,
-            owed_upgrades: 0
+            pending_upgrades: 0
         }
     );
     assert_eq!(store.list_troubled_sleepers(None, 9).await.unwrap()[0].row.id, soon);
@@ -227,7 +227,7 @@ async fn an_upgrade_reaches_those_that_slept_when_it_was_ordered_until_a_rollbac
     store.owe_upgrade(before, "duel".into()).await.unwrap();
     let asleep = read(&store, before).await.unwrap().row;
     let woken = wake(&store, &asleep, "b").await;
-    let owed = store.owed_upgrades(0).await.unwrap();
+    let owed = store.pending_upgrades(0).await.unwrap();
     assert!(owed.len() == 1 && (owed[0].id, owed[0].to, owed[0].is_ordered) == (before, new.digest, true));
     assert!(store.missed_upgrades().await.unwrap().is_empty());
     assert_eq!(store.left_behind("duel", new.digest, 9).await.unwrap().count, 1);

@@ -421,7 +421,7 @@ async fn a_parked_match_is_neither_lost_nor_taken_over_and_resumes_once(place: &
     assert_eq!(store.lose_abandoned(&[], 0).await.unwrap(), []);
     assert_eq!(store.take_over_unleased(&b, LONG_MS, 10).await.unwrap(), []);
     assert_eq!(
-        store.read_signs(&b, &[rookery_store::Sign::Parked]).await.unwrap()[0].mark,
+        store.read_watched(&b, &[rookery_store::Watched::Parked]).await.unwrap()[0].mark,
         1
     );
     let images = store.read_parked(&ids).await.unwrap();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rookery_cluster::member::{life_of, node_id};
-use rookery_cluster::roll::Silent;
+use rookery_cluster::node_leases::Silent;
 use rookery_config::Service;
 use rookery_gossip::MemberState;
 use rookery_hosting::modules::unavailable;

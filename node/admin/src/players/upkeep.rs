@@ -10,7 +10,7 @@ use rookery_cluster::leader::Leader;
 use rookery_protocol::PlayerId;
 use rookery_session::hub::Hub;
 use rookery_session::listener::Listener;
-use rookery_store::{Sign, StoreError};
+use rookery_store::{StoreError, Watched};
 
 use super::Players;
 
@@ -45,8 +45,8 @@ pub async fn run(players: Arc<Players>, hub: Arc<Hub>, leader: Arc<Leader>) {
     let leading = async {
         let (mut expiry_at, mut after) = (Instant::now(), None);
         loop {
-            let pulse = match leader.term() {
-                Some(_) => players.store().pulse(Sign::Players, ROUND_EVERY).await,
+            let change_poll = match leader.term() {
+                Some(_) => players.store().change_poll(Watched::Players, ROUND_EVERY).await,
                 None => {
                     beat::within(ROUND_EVERY).await;
                     None
@@ -55,7 +55,7 @@ pub async fn run(players: Arc<Players>, hub: Arc<Hub>, leader: Arc<Leader>) {
             if leader.term().is_none() {
                 continue;
             }
-            if pulse.is_none_or(|pulse| pulse.mark > 0) {
+            if change_poll.is_none_or(|change_poll| change_poll.mark > 0) {
                 note(players.continue_erasures().await);
                 note(players.key_names().await);
             }

@@ -12,7 +12,7 @@ use rookery_cluster::context::NodeContext;
 use rookery_cluster::member::LocalMember;
 use rookery_config::{Config, EndpointEvent};
 use rookery_store::{
-    EndListener, JobLane, JobRow, JobTarget, JobVerdict, Pulse, Sign, Store, StoreError, webhook_lane,
+    EndListener, JobLane, JobRow, JobTarget, JobVerdict, Polled, Store, StoreError, Watched, webhook_lane,
 };
 use tokio::task::{JoinError, JoinSet};
 
@@ -230,9 +230,9 @@ impl Driver {
 
 /// Returns when a job may be due before the next look.
 async fn until_job_is_near(store: &Store) {
-    let is_near = |pulse: &Pulse| (1..=pulse.now_ms + POLL_MS).contains(&pulse.mark);
+    let is_near = |change_poll: &Polled| (1..=change_poll.now_ms + POLL_MS).contains(&change_poll.mark);
     store
-        .until_sign(Sign::Jobs, Duration::from_millis(POLL_MS), is_near)
+        .until_watched(Watched::Jobs, Duration::from_millis(POLL_MS), is_near)
         .await;
 }
 

@@ -9,7 +9,7 @@ use rookery_cluster::context::NodeContext;
 use rookery_hosting::declared::{Calendar, Declared, Schedule};
 use rookery_protocol::Digest;
 use rookery_runtime::wasm::Manifest;
-use rookery_store::{JobTarget, ModuleRow, NewJob, ScheduleRow, ScheduleStep, Sign, Store, StoreError};
+use rookery_store::{JobTarget, ModuleRow, NewJob, ScheduleRow, ScheduleStep, Store, StoreError, Watched};
 
 use super::{Due, due};
 
@@ -73,7 +73,7 @@ pub fn start(context: &Arc<NodeContext>) {
             match look(&node, &mut published).await {
                 Ok(wait) => {
                     backoff.reset();
-                    let changed = node.store().until_changed(Sign::Schedules, ASK_EVERY, &mut mark);
+                    let changed = node.store().until_changed(Watched::Schedules, ASK_EVERY, &mut mark);
                     tokio::select! {
                         _ = tokio::time::timeout(wait, changed) => {}
                         // The rows of the declarations may be among the lost writes.

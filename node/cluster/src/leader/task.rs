@@ -9,7 +9,7 @@ use rookery_base::beat;
 use rookery_base::clock::boot_ms;
 use rookery_boxed::boxed;
 use rookery_protocol::NodeName;
-use rookery_store::{LeaseRow, PULSE_EVERY, Sign, StoreError};
+use rookery_store::{LeaseRow, POLL_EVERY, StoreError, Watched};
 use tokio::sync::Notify;
 
 use super::{Candidacy, Effect, Input, LeaseState, Term};
@@ -58,7 +58,7 @@ impl Leader {
             wake: Notify::new(),
         });
         context.spawn(Arc::clone(&leader).run());
-        context.spawn(Arc::clone(&leader).follow_pulse());
+        context.spawn(Arc::clone(&leader).follow_change_poll());
         context.spawn(Arc::clone(&leader).sweep());
         leader
     }
@@ -114,14 +114,15 @@ impl Leader {
         }
     }
 
-    async fn follow_pulse(self: Arc<Self>) {
+    async fn follow_change_poll(self: Arc<Self>) {
         loop {
-            if let Some(pulse) = self.context.store().pulse(Sign::Leases, PULSE_EVERY).await {
+            if let Some(change_poll) = self.context.store().change_poll(Watched::Leases, POLL_EVERY).await {
                 let (lease, mut effects) = (
-                    pulse.leases.get(LEASE).cloned().map_or_else(free_lease, lease),
+                    change_poll.leases.get(LEASE).cloned().map_or_else(free_lease, lease),
                     Vec::new(),
                 );
-                self.candidacy().see(boot_ms(), pulse.asked_ms, lease, &mut effects);
+                self.candidacy()
+                    .see(boot_ms(), change_poll.asked_ms, lease, &mut effects);
                 effects.into_iter().for_each(|effect| self.perform(effect));
                 self.wake.notify_one();
             }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use rookery_boxed::boxed;
-use rookery_protocol::peer::lineage::Primary;
+use rookery_protocol::peer::failover::Primary;
 use sqlx::{PgConnection, Row};
 use tokio::time::timeout;
 

@@ -11,12 +11,12 @@ use rookery_protocol::{MatchId, NodeLife, PlayerId};
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::machine::{Failure, LogLevel};
 use rookery_runtime::matches::recording::MatchCapture;
-use rookery_runtime::matches::tape::TapePiece;
+use rookery_runtime::matches::recording_buffer::RecordingPiece;
 use rookery_runtime::wasm::{Image, Module};
 use rookery_store::Save;
 
 use crate::primary::PrimaryIo;
-use crate::room::{LedgerWrite, MatchEnd};
+use crate::room::{LogWrite, MatchEnd};
 
 /// Called from executor threads: no method may block.
 pub trait Callbacks: Send + Sync + 'static {
@@ -52,7 +52,7 @@ pub trait Callbacks: Send + Sync + 'static {
         self.find_match(sender, name);
     }
     /// Makes a write of a zone; the result comes by [`Executor::zone_written`](super::Executor::zone_written). A zone has one at a time.
-    fn write_zone(&self, _match_id: MatchId, _epoch: u64, _write: Arc<LedgerWrite>) {}
+    fn write_zone(&self, _match_id: MatchId, _epoch: u64, _write: Arc<LogWrite>) {}
     /// Sends a mail message. False if the target's node is not known yet. If there is no such match,
     /// [`Executor::target_gone`](super::Executor::target_gone) is called.
     fn send_mail(&self, message: MailMessage) -> bool;
@@ -87,11 +87,11 @@ pub trait Callbacks: Send + Sync + 'static {
     fn is_recorded(&self, _module: &Module, _match_id: MatchId) -> bool {
         false
     }
-    /// The next pieces of a whole recording. More come on [`Executor::order_tape`](super::Executor::order_tape), with each snapshot
+    /// The next pieces of a whole recording. More come on [`Executor::order_recording`](super::Executor::order_recording), with each snapshot
     /// for a backup, and before the match's end is written.
-    fn taped(&self, _taped: Taped) {}
+    fn recorded_piece(&self, _piece: RecordedPiece) {}
     /// The match has left this node. If it was recorded, its last pieces have come.
-    fn tape_ended(&self, _match_id: MatchId) {}
+    fn recording_ended(&self, _match_id: MatchId) {}
     /// The match keeps failing after an upgrade. It rests until it is rolled back, or told to
     /// [stay](super::Executor::stay).
     fn roll_back(&self, _match_id: MatchId) {}
@@ -118,11 +118,11 @@ pub struct EffectOf {
 
 /// Pieces of a whole recording.
 #[derive(Debug)]
-pub struct Taped {
+pub struct RecordedPiece {
     pub match_id: MatchId,
     /// The epoch under which the match came to this node.
     pub epoch: u64,
-    pub pieces: Vec<TapePiece>,
+    pub pieces: Vec<RecordingPiece>,
 }
 
 /// An image on its way to the store. It shares its pages with the match, and is encoded when its turn has come.

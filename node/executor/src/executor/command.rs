@@ -241,7 +241,7 @@ pub(super) enum ControlCommand {
         reply: oneshot::Sender<Duration>,
     },
     /// The store has answered a write of a zone: with the players whose places the zone has not got, or with none if it has failed.
-    LedgerWritten {
+    LogWritten {
         epoch: u64,
         lost: Option<Vec<PlayerId>>,
     },
@@ -296,8 +296,8 @@ pub(super) enum ControlCommand {
     EndProfile {
         reply: oneshot::Sender<Option<Samples>>,
     },
-    Tape {
-        order: TapeOrder,
+    RecordingBuffer {
+        order: RecordingOrder,
         reply: oneshot::Sender<()>,
     },
     /// The match is lost: have its recording kept.
@@ -408,7 +408,7 @@ pub(super) fn busy() -> Refusal {
 
 /// What to do with the tape of a match that is recorded whole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TapeOrder {
+pub enum RecordingOrder {
     /// Hand out what it has.
     Cut,
     /// Forget what it has, and record no more.

@@ -72,7 +72,7 @@ pub(super) struct Shard {
     pub(super) thread: Mutex<Option<Thread>>,
     /// When the sleeping thread wakes by itself, on the worker's clock.
     pub(super) sleeps_until_us: AtomicU64,
-    /// Notified in place of unparking the thread directly; see `worker/station.rs`.
+    /// Notified in place of unparking the thread directly; see `worker/worker_cell.rs`.
     pub(super) wake_up: Notify,
     /// Of the matches whose home this thread is, also while they are on the slow one.
     listings: Mutex<BTreeMap<MatchId, Listing>>,

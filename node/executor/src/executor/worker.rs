@@ -3,7 +3,7 @@
 //! Here are a pass, how a room is stepped, and how its results leave. The files of `worker/` have the other methods of [`Worker`]:
 //! `commands` (what a command does), `pausing` (frozen matches, and matches whose lease has lapsed), `giving_way` (calls that take long),
 //! `away` (matches that go to a slow thread, and come back), `replicating` (matches with a copy on another node), `writes` (effects, and
-//! the end after them), `steps` (inputs that wait for a tick, and wake nobody). `metering` charges mods. `groups` says which matches tick together. `station` has the thread and the task that run a worker.
+//! the end after them), `steps` (inputs that wait for a tick, and wake nobody). `metering` charges mods. `groups` says which matches tick together. `worker_cell` has the thread and the task that run a worker.
 
 mod away;
 mod commands;
@@ -16,12 +16,12 @@ mod parking;
 mod pausing;
 mod replica_state;
 mod replicating;
-pub(super) mod station;
 mod steps;
 mod tallies;
-mod taping;
 mod versions;
 mod wakes;
+mod whole_recording;
+pub(super) mod worker_cell;
 mod writes;
 
 use std::collections::VecDeque;
@@ -40,9 +40,9 @@ use self::away::{AWAY_FOR, Away};
 use self::groups::Groups;
 use self::meter::Meter;
 use self::owned::Owned;
-use self::station::Station;
 use self::tallies::Tallies;
 use self::wakes::Wakes;
+use self::worker_cell::WorkerCell;
 use super::callbacks::{Callbacks, ImageToSave};
 use super::command::{Command, ControlCommand, EachMatch};
 use super::id_map::IdMap;
@@ -143,7 +143,7 @@ pub(super) struct Worker {
     /// The command for every match that is under way, and the next slot.
     every: Option<(Arc<EachMatch>, usize)>,
     /// Of a home that has a thread: where it is between passes, and the empty worker that is in its place during a call.
-    station: Weak<Station>,
+    worker_cell: Weak<WorkerCell>,
     stand_in: Option<Box<Worker>>,
     /// Until then nothing counts as brief: something took long a moment ago.
     brief_from: Duration,
@@ -186,7 +186,7 @@ impl Worker {
             effects: Vec::new(),
             taken: VecDeque::new(),
             every: None,
-            station: Weak::new(),
+            worker_cell: Weak::new(),
             stand_in: None,
             brief_from: Duration::ZERO,
         }
@@ -482,7 +482,7 @@ impl Worker {
                             .push_always(Command::Control(match_id, ControlCommand::Saved { epoch, written }));
                     }
                 }
-                RoomEffect::Ledger(write) => self.callbacks.write_zone(match_id, epoch, write),
+                RoomEffect::WriteLog(write) => self.callbacks.write_zone(match_id, epoch, write),
                 RoomEffect::GiveUp => {
                     // Under any epoch that this room may get meanwhile.
                     let command = Command::Control(match_id, ControlCommand::Drop { epoch: u64::MAX });
@@ -519,7 +519,7 @@ impl Worker {
                     self.callbacks.down(lane, &to, arrived);
                 }
                 RoomEffect::Over(match_end) => {
-                    owned.hand_out_tape(&*self.callbacks);
+                    owned.hand_out_piece(&*self.callbacks);
                     if let Some(ended) = owned.room.for_returning_players() {
                         let now_ms = self.clock.as_millis() as u64;
                         self.threads.last_views.lock().keep(now_ms, match_id, ended);
@@ -590,7 +590,7 @@ impl Worker {
         {
             self.threads.seats.lock().set(owned.room.id(), holds);
         }
-        self.write_ledger(slot);
+        self.write_zone_log(slot);
         self.flush_replicated(slot);
         self.write(slot);
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
@@ -598,8 +598,8 @@ impl Worker {
         };
         owned.dirty = false;
         let (now_us, callbacks) = (self.clock.as_micros() as u64, &self.callbacks);
-        if owned.room.is_tape_due() {
-            owned.hand_out_tape(&**callbacks);
+        if owned.room.is_piece_due() {
+            owned.hand_out_piece(&**callbacks);
         }
         if owned.is_paused(|| self.lease) {
             return self.set_wake(slot, None);
@@ -693,8 +693,8 @@ impl Worker {
             replicating.removed(owned.match_ms(self.clock.as_micros() as u64), &*self.callbacks);
         }
         let match_id = owned.room.id();
-        owned.hand_out_tape(&*self.callbacks);
-        self.callbacks.tape_ended(match_id);
+        owned.hand_out_piece(&*self.callbacks);
+        self.callbacks.recording_ended(match_id);
         self.threads
             .seats
             .lock()

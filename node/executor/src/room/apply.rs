@@ -105,7 +105,7 @@ impl Room {
             return;
         }
         if let Some(zone) = &mut self.zone {
-            zone.ledger.played(self.applied.cpu);
+            zone.write_log.played(self.applied.cpu);
         }
         self.counts.events += 1;
         self.counts.cpu += self.applied.cpu;

@@ -165,7 +165,7 @@ impl Rebuilt {
             resumption: Resumption::Copied,
         };
         if is_recorded(rebuilt.game.module(), rebuilt.part().start().match_id) {
-            rebuilt.game.begin_tape();
+            rebuilt.game.begin_recording();
         }
         let mut applied = Applied::default();
         for changes in std::iter::once(&snapshot.since).chain(since) {

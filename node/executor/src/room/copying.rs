@@ -12,7 +12,7 @@ use rookery_protocol::peer::LastUpgrade;
 use rookery_protocol::peer::replication::{Changes, RoomState};
 use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::HostPart;
-use rookery_runtime::matches::tape::TapePiece;
+use rookery_runtime::matches::recording_buffer::RecordingPiece;
 
 use super::admission::newest_players;
 use super::copy::CapturedRoom;
@@ -29,7 +29,7 @@ pub(super) struct Copying {
     oldest_release: Release,
     /// Something has changed that a backup must know, and that follows from no event.
     is_changed: bool,
-    is_tape_due: bool,
+    is_piece_due: bool,
 }
 
 /// A room's last save, end, last upgrade and hold of seats, which its backup gets beside the match and the streams.
@@ -46,7 +46,7 @@ impl Copying {
         Self {
             oldest_release: Release::CURRENT,
             is_changed: false,
-            is_tape_due: false,
+            is_piece_due: false,
         }
     }
 
@@ -105,31 +105,31 @@ impl Copying {
             renew_base(game, progress.end);
         }
         // The backup forgets the records before this snapshot, so the store must get them.
-        self.is_tape_due = game.has_tape();
+        self.is_piece_due = game.is_recorded_whole();
         CapturedRoom::of(now_ms, game, state_of(game.part(), streams, progress))
     }
 
     /// Records the match from the base of its history on. The first piece is due at once.
-    pub(super) fn begin_tape(&mut self, game: &mut Match) {
-        game.begin_tape();
-        self.is_tape_due = game.has_tape();
+    pub(super) fn begin_recording(&mut self, game: &mut Match) {
+        game.begin_recording();
+        self.is_piece_due = game.is_recorded_whole();
     }
 
-    pub(super) fn drop_tape(&mut self, game: &mut Match) {
-        game.drop_tape();
-        self.is_tape_due = false;
+    pub(super) fn drop_recording(&mut self, game: &mut Match) {
+        game.drop_recording();
+        self.is_piece_due = false;
     }
 
     /// Whether the tape should be cut without waiting for the next order.
-    pub(super) fn is_tape_due(&self) -> bool {
-        self.is_tape_due
+    pub(super) fn is_piece_due(&self) -> bool {
+        self.is_piece_due
     }
 
     /// None if the match is not recorded.
-    pub(super) fn cut_tape(&mut self, game: &mut Match) -> Option<Vec<TapePiece>> {
-        game.has_tape().then(|| {
-            self.is_tape_due = false;
-            game.cut_tape()
+    pub(super) fn cut_piece(&mut self, game: &mut Match) -> Option<Vec<RecordingPiece>> {
+        game.is_recorded_whole().then(|| {
+            self.is_piece_due = false;
+            game.cut_piece()
         })
     }
 }

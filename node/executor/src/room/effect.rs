@@ -30,7 +30,7 @@ pub enum RoomEffect {
     /// The same for a zone of this one's world, which is made if it is one on demand.
     Summon { name: String },
     /// Make this write of a zone. The result goes to [`Room::written`](super::Room::written).
-    Ledger(Arc<LedgerWrite>),
+    WriteLog(Arc<LogWrite>),
     /// Drop the room. Its match is then restored from the store.
     GiveUp,
     /// Send this message to the match that it is for. The room resends it until a receipt comes.
@@ -79,7 +79,7 @@ impl RoomEffect {
 
 /// One write of a zone to the database: a part of its journal, changes to players' places, and its final receipts.
 #[derive(Debug)]
-pub struct LedgerWrite {
+pub struct LogWrite {
     pub world: String,
     pub journal: Option<JournalWrite>,
     pub places: PlaceChanges,

@@ -26,7 +26,7 @@ use self::lossy::Lossy;
 pub(super) use self::senders::{refusal, refusal_of};
 use super::config::Kin;
 use super::effect::RoomEffect;
-use super::ledger::waits_for_writes;
+use super::write_log::waits_for_writes;
 
 /// Messages to one match that have no receipt yet. More of them wait in the outbox, which is bounded for each match.
 pub(crate) const IN_FLIGHT_MAX: usize = 64;

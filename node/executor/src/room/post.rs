@@ -12,8 +12,8 @@ use rookery_runtime::matches::event::Event;
 use rookery_runtime::matches::refusal;
 
 use super::mail::{self, Absence, Fate};
-use super::transfers::Follower;
-use super::zone::{Arrival, SEATED_ALREADY};
+use super::transfers::WaitingConnection;
+use super::zone::{SEATED_ALREADY, TransferVerdict};
 use super::{Room, RoomEffect};
 
 impl Room {
@@ -64,7 +64,7 @@ impl Room {
         self.apply(now_ms, Event::Settled { effect }, out);
         self.run_follow_ups(now_ms, out);
         if let Some(traveller) = traveller {
-            self.answer_follower(now_ms, traveller.player, out);
+            self.answer_waiting(now_ms, traveller.player, out);
         }
     }
 
@@ -148,15 +148,17 @@ impl Room {
                 let (player, from) = (traveller.player, message.from);
                 let arrival = self.admit_traveller(node, &message, player);
                 match arrival {
-                    Arrival::Waits => return,
-                    Arrival::Refused => return self.apply(now_ms, mail::refusal(&message, SEATED_ALREADY), out),
-                    Arrival::OfWorld | Arrival::Claimed => {}
+                    TransferVerdict::Waits => return,
+                    TransferVerdict::Refused => {
+                        return self.apply(now_ms, mail::refusal(&message, SEATED_ALREADY), out);
+                    }
+                    TransferVerdict::OfWorld | TransferVerdict::Claimed => {}
                 }
                 self.apply(now_ms, mail::event_of(&self.game, message), out);
                 let is_seated = self.applied.refused.take().is_none();
                 match (&mut self.zone, arrival) {
-                    (Some(zone), Arrival::Claimed) => zone.ledger.places.use_claim(player, self.game.part()),
-                    (Some(zone), _) if is_seated => zone.ledger.places.arrive(player, Some(from), self.game.part()),
+                    (Some(zone), TransferVerdict::Claimed) => zone.write_log.places.use_claim(player, self.game.part()),
+                    (Some(zone), _) if is_seated => zone.write_log.places.arrive(player, Some(from), self.game.part()),
                     _ => {}
                 }
                 (self.transfers).expect_connection(now_ms, self.game.part(), player, Some(from));
@@ -167,16 +169,16 @@ impl Room {
     /// A player was refused by the target and is back: connections that wait for the player are answered.
     pub(super) fn player_returned(&mut self, now_ms: u64, player: PlayerId, out: &mut Vec<RoomEffect>) {
         self.transfers.expect_connection(now_ms, self.game.part(), player, None);
-        self.answer_follower(now_ms, player, out);
+        self.answer_waiting(now_ms, player, out);
     }
 
     /// A transfer of this player is settled. By now the player may have come back, or be in another transfer.
-    fn answer_follower(&mut self, now_ms: u64, player: PlayerId, out: &mut Vec<RoomEffect>) {
-        if let Some(Follower {
+    fn answer_waiting(&mut self, now_ms: u64, player: PlayerId, out: &mut Vec<RoomEffect>) {
+        if let Some(WaitingConnection {
             gateway,
             stream,
             request,
-        }) = self.transfers.take_follower(player)
+        }) = self.transfers.take_waiting(player)
         {
             self.follow(now_ms, &gateway, stream, request, out);
         }
@@ -207,12 +209,12 @@ impl Room {
         }
         if part.transfer_of(player).is_some() {
             let gateway = gateway.clone();
-            let follower = Follower {
+            let waiting = WaitingConnection {
                 gateway,
                 stream,
                 request,
             };
-            self.transfers.keep_follower(follower);
+            self.transfers.keep_waiting(waiting);
             return true;
         }
         if let Some(to) = part.forward_of(player) {

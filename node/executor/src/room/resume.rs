@@ -17,7 +17,7 @@ use rookery_protocol::trouble::TroubleKind;
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::{EndReason, Event, Topic};
 use rookery_runtime::matches::machine::{IncludeRing, LogLevel, NotUpgraded, Saved};
-use rookery_runtime::matches::tape::TapePiece;
+use rookery_runtime::matches::recording_buffer::RecordingPiece;
 use rookery_runtime::wasm::Module;
 
 use super::blame::Blame;
@@ -87,21 +87,21 @@ impl Room {
     }
 
     /// Records the match whole, from the base of its history on.
-    pub(crate) fn begin_tape(&mut self) {
-        self.copying.begin_tape(&mut self.game);
+    pub(crate) fn begin_recording(&mut self) {
+        self.copying.begin_recording(&mut self.game);
     }
 
-    pub(crate) fn drop_tape(&mut self) {
-        self.copying.drop_tape(&mut self.game);
+    pub(crate) fn drop_recording(&mut self) {
+        self.copying.drop_recording(&mut self.game);
     }
 
-    pub(crate) fn is_tape_due(&self) -> bool {
-        self.copying.is_tape_due()
+    pub(crate) fn is_piece_due(&self) -> bool {
+        self.copying.is_piece_due()
     }
 
     /// None if the match is not recorded, or the room is not open: the match may yet turn out not to be ours.
-    pub(crate) fn cut_tape(&mut self) -> Option<Vec<TapePiece>> {
-        self.life.is_open().then(|| self.copying.cut_tape(&mut self.game))?
+    pub(crate) fn cut_piece(&mut self) -> Option<Vec<RecordingPiece>> {
+        self.life.is_open().then(|| self.copying.cut_piece(&mut self.game))?
     }
 
     /// The room of a match that continues from its copy, in place of [`Room::new`] and [`Room::start`].

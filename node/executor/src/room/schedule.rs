@@ -255,8 +255,8 @@ impl Room {
     pub fn save_last(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         let event_no = self.game.part().event_no();
         if let Some(zone) = &mut self.zone {
-            zone.ledger.hurry();
-            out.extend(self.take_write(now_ms).map(RoomEffect::Ledger));
+            zone.write_log.hurry();
+            out.extend(self.take_write(now_ms).map(RoomEffect::WriteLog));
         }
         let saves = self.saving.running_schedule(self.game.part());
         if self.life.is_running() && saves.is_some_and(|saves| saves.lacks(event_no)) {
@@ -269,7 +269,7 @@ impl Room {
         let (part, zone) = (self.game.part(), self.zone.as_ref());
         let saves = self.saving.running_schedule(part);
         saves.is_some_and(|saves| saves.saved_event() < part.event_no())
-            || zone.is_some_and(|zone| zone.ledger.lacks_events(&self.game))
+            || zone.is_some_and(|zone| zone.write_log.lacks_events(&self.game))
     }
 
     /// Stores an image before the node stops, unless the last save was one. It also holds what `save` leaves out.
@@ -325,7 +325,7 @@ impl Room {
     /// The database has lost writes, so the match is saved again although nothing may have happened in it.
     pub fn doubt_saves(&mut self) {
         self.saving.doubt();
-        self.renew_ledger(self.game.part().is_consistent());
+        self.renew_write_log(self.game.part().is_consistent());
     }
 
     /// Whether the match is being saved, and how.

@@ -39,19 +39,19 @@ pub(super) struct Transfers {
     expected: BTreeMap<Seat, u64>,
     /// Players who have arrived from another match and whose connection has not followed yet. `notify_at_ms` is when
     /// their nodes are told next.
-    arrivals: BTreeMap<Seat, Arrival>,
+    incoming: BTreeMap<Seat, Incoming>,
     notify_at_ms: Option<u64>,
     /// The owners of the matches that players were transferred to, as of the receipt.
     routes: BTreeMap<MatchId, (NodeLife, u64)>,
     /// Connections that wait to be told where their player is.
-    followers: BTreeMap<PlayerId, Follower>,
+    waiting: BTreeMap<PlayerId, WaitingConnection>,
     /// Why the transfers of players were refused, until their connections are told.
     refusals: BTreeMap<PlayerId, String>,
 }
 
 /// A player who has arrived.
 #[derive(Debug, Clone, Copy)]
-struct Arrival {
+struct Incoming {
     /// The match that they left.
     from: MatchId,
     at_ms: u64,
@@ -59,7 +59,7 @@ struct Arrival {
 
 /// A connection that waits to be told where its player is.
 #[derive(Debug, Clone)]
-pub(super) struct Follower {
+pub(super) struct WaitingConnection {
     pub(super) gateway: NodeLife,
     pub(super) stream: u64,
     pub(super) request: JoinRequest,
@@ -72,7 +72,7 @@ impl Transfers {
         if let Some(seat) = seat.filter(|seat| part.seat(*seat).is_some_and(|seated| seated.is_unclaimed)) {
             self.expected.insert(seat, now_ms + CLAIMED_WITHIN_MS);
             if let Some(from) = from {
-                self.arrivals.insert(seat, Arrival { from, at_ms: now_ms });
+                self.incoming.insert(seat, Incoming { from, at_ms: now_ms });
                 self.notify_at_ms.get_or_insert(now_ms + NOTIFY_ARRIVAL_EVERY_MS);
             }
         }
@@ -81,18 +81,18 @@ impl Transfers {
     /// The seat's connection has followed.
     pub(super) fn claimed(&mut self, seat: Seat, player: PlayerId) {
         self.expected.remove(&seat);
-        self.arrivals.remove(&seat);
-        self.followers.remove(&player);
+        self.incoming.remove(&seat);
+        self.waiting.remove(&player);
         self.refusals.remove(&player);
     }
 
-    /// Keeps a connection whose player is on the way, until [`Transfers::take_follower`].
-    pub(super) fn keep_follower(&mut self, follower: Follower) {
-        self.followers.insert(follower.request.player, follower);
+    /// Keeps a connection whose player is on the way, until [`Transfers::take_waiting`].
+    pub(super) fn keep_waiting(&mut self, waiting: WaitingConnection) {
+        self.waiting.insert(waiting.request.player, waiting);
     }
 
-    pub(super) fn take_follower(&mut self, player: PlayerId) -> Option<Follower> {
-        self.followers.remove(&player)
+    pub(super) fn take_waiting(&mut self, player: PlayerId) -> Option<WaitingConnection> {
+        self.waiting.remove(&player)
     }
 
     /// Keeps the reason for the player's connection. It may never come, so all are forgotten when there are many.
@@ -144,7 +144,7 @@ impl Transfers {
         if self.notify_at_ms.is_none_or(|at_ms| now_ms < at_ms) {
             return;
         }
-        self.arrivals.retain(|seat, Arrival { from, at_ms }| {
+        self.incoming.retain(|seat, Incoming { from, at_ms }| {
             let seated = part.seat(*seat).filter(|seated| seated.is_unclaimed && is_running);
             let Some(attachment) = seated.and_then(|seated| seated.attachment.as_ref()) else {
                 return false;
@@ -161,6 +161,6 @@ impl Transfers {
             }
             true
         });
-        self.notify_at_ms = (!self.arrivals.is_empty()).then_some(now_ms + NOTIFY_ARRIVAL_EVERY_MS);
+        self.notify_at_ms = (!self.incoming.is_empty()).then_some(now_ms + NOTIFY_ARRIVAL_EVERY_MS);
     }
 }

@@ -1,4 +1,4 @@
-//! Connects a zone to its world: it seats players by their places, has the writes of `ledger` made, and calls leaves again that have trapped.
+//! Connects a zone to its world: it seats players by their places, has the writes of `write_log` made, and calls leaves again that have trapped.
 //!
 //! Pure, as the room is. None of this concerns a match that is no zone.
 
@@ -20,8 +20,8 @@ use rookery_runtime::matches::machine::{GivenUp, LogLevel};
 use rookery_store::Title;
 
 use super::config::ZoneRules;
-use super::ledger::{Claimed, Ledger, Waiter};
-use super::{LedgerWrite, Room, RoomEffect, mail};
+use super::write_log::{Claimed, Waiter, WriteLog};
+use super::{LogWrite, Room, RoomEffect, mail};
 
 /// The reason of a kick that gives up a player's `leave`, which keeps trapping.
 pub(super) const ABANDON: &str = "abandon";
@@ -41,7 +41,7 @@ const DOUBTED_MAX: usize = 1_024;
 /// What a room has if it is a zone.
 #[derive(Debug, Default)]
 pub(super) struct Zone {
-    pub(super) ledger: Ledger,
+    pub(super) write_log: WriteLog,
     leave_again_ms: Option<u64>,
     /// The seat whose `leave` was tried last. They take turns.
     left_again: Seat,
@@ -56,17 +56,17 @@ pub(super) struct Zone {
 impl Zone {
     /// Whether no write is under way or due, but that of the journal.
     pub(super) fn is_settled(&self, part: &rookery_runtime::matches::part::HostPart) -> bool {
-        !self.is_given_up && self.ledger.is_settled(part)
+        !self.is_given_up && self.write_log.is_settled(part)
     }
 
     fn may_address(&self) -> bool {
         let mut players = self.unaddressed.iter().filter_map(|(player, _)| *player);
-        !self.unaddressed.is_empty() && !players.any(|player| self.ledger.places.is_arriving(player))
+        !self.unaddressed.is_empty() && !players.any(|player| self.write_log.places.is_arriving(player))
     }
 }
 
 /// What a zone does with a transfer that has come.
-pub(super) enum Arrival {
+pub(super) enum TransferVerdict {
     /// From a zone of its world, or back from where this zone has sent them.
     OfWorld,
     /// From outside, with a place.
@@ -93,7 +93,7 @@ impl Room {
             });
         }
         let Some(zone) = &mut self.zone else { return };
-        zone.ledger.hold(&mut self.game, effects);
+        zone.write_log.hold(&mut self.game, effects);
         let part = self.game.part();
         if part.owed_leaves().next().is_some() {
             self.waiting.watch(now_ms);
@@ -105,13 +105,14 @@ impl Room {
     }
 
     /// The write of a zone that is due. Its result goes to [`Room::written`].
-    pub fn take_write(&mut self, now_ms: u64) -> Option<Arc<LedgerWrite>> {
+    pub fn take_write(&mut self, now_ms: u64) -> Option<Arc<LogWrite>> {
         let held_until_ms = self.lasting_hold_ms();
         let zone = self
             .zone
             .as_mut()
             .filter(|zone| self.life.is_open() && !zone.is_given_up)?;
-        let write = (zone.ledger).take_write(now_ms, &mut self.game, &self.config, self.life.end(), held_until_ms)?;
+        let write =
+            (zone.write_log).take_write(now_ms, &mut self.game, &self.config, self.life.end(), held_until_ms)?;
         self.waiting.watch(now_ms);
         Some(write)
     }
@@ -119,7 +120,7 @@ impl Room {
     /// The store has answered a write: with the players whose places the zone has not got, or with none if it does not have the write.
     pub fn written(&mut self, now_ms: u64, lost: Option<&[PlayerId]>) {
         if let Some(zone) = &mut self.zone {
-            zone.ledger.written(now_ms, lost);
+            zone.write_log.written(now_ms, lost);
         }
     }
 
@@ -145,10 +146,10 @@ impl Room {
     }
 
     /// Has the zone's places written anew, and its base.
-    pub(super) fn renew_ledger(&mut self, is_certain: bool) {
+    pub(super) fn renew_write_log(&mut self, is_certain: bool) {
         if let Some(zone) = &mut self.zone {
             self.game.end_storing();
-            zone.ledger.places.renew(self.game.part(), is_certain);
+            zone.write_log.places.renew(self.game.part(), is_certain);
         }
     }
 
@@ -177,7 +178,7 @@ impl Room {
 
     /// The refusal of a join that has to pass the entry of the world first.
     pub(super) fn check_ticket(&mut self, request: &JoinRequest) -> Option<Refusal> {
-        let (places, part) = (&mut self.zone.as_mut()?.ledger.places, self.game.part());
+        let (places, part) = (&mut self.zone.as_mut()?.write_log.places, self.game.part());
         let (player, ticket) = (request.player, ticket_of(request));
         let passes = match ticket {
             _ if request.terms.as_ref().is_some_and(|terms| terms.is_aborted) => true,
@@ -203,7 +204,7 @@ impl Room {
             req,
         };
         let claimed = zone
-            .ledger
+            .write_log
             .places
             .claim(request.player, Title::Version(version), waiter);
         if claimed == Claimed::No {
@@ -217,14 +218,21 @@ impl Room {
     pub(super) fn note_joined(&mut self, request: &JoinRequest) {
         let Some(zone) = &mut self.zone else { return };
         match ticket_of(request) {
-            Some(PlaceTicket::Free { .. }) => zone.ledger.places.use_claim(request.player, self.game.part()),
-            _ if request.role == JoinRole::Player => zone.ledger.places.arrive(request.player, None, self.game.part()),
+            Some(PlaceTicket::Free { .. }) => zone.write_log.places.use_claim(request.player, self.game.part()),
+            _ if request.role == JoinRole::Player => {
+                zone.write_log.places.arrive(request.player, None, self.game.part())
+            }
             _ => {}
         }
     }
 
     /// Decides about the transfer of a player to this match.
-    pub(super) fn admit_traveller(&mut self, from: &NodeLife, message: &MailMessage, player: PlayerId) -> Arrival {
+    pub(super) fn admit_traveller(
+        &mut self,
+        from: &NodeLife,
+        message: &MailMessage,
+        player: PlayerId,
+    ) -> TransferVerdict {
         let (part, world) = (
             self.game.part(),
             message.sender.as_ref().and_then(|sender| sender.world.as_ref()),
@@ -232,29 +240,33 @@ impl Room {
         // The event itself refuses a player who has a seat.
         let needs_claim = world != self.config.kin.world.as_ref() && part.seat_of(player).is_none();
         let Some(zone) = self.zone.as_mut().filter(|_| needs_claim) else {
-            return Arrival::OfWorld;
+            return TransferVerdict::OfWorld;
         };
         if let Some(transfer) = part.transfer_of(player) {
             let is_back = (part.posted().values()).any(|posted| (posted.effect, posted.to) == (transfer, message.from));
-            return if is_back { Arrival::OfWorld } else { Arrival::Waits };
+            return if is_back {
+                TransferVerdict::OfWorld
+            } else {
+                TransferVerdict::Waits
+            };
         }
         // That may take long, and the sender's other mail would wait behind this.
         if part.owed_leaves().any(|(_, owed, _)| owed == player) {
-            return Arrival::Refused;
+            return TransferVerdict::Refused;
         }
         if part.leavers().chain(part.travellers()).any(|held| held == player) {
-            return Arrival::Waits;
+            return TransferVerdict::Waits;
         }
         let waiter = Waiter::Mail {
             from: from.clone(),
             message: Box::new(message.clone()),
         };
-        match zone.ledger.places.claim(player, Title::SentBy(None), waiter) {
+        match zone.write_log.places.claim(player, Title::SentBy(None), waiter) {
             Claimed::Yes => {
                 zone.doubted.remove(&player);
-                Arrival::Claimed
+                TransferVerdict::Claimed
             }
-            Claimed::No | Claimed::NotYet => Arrival::Waits,
+            Claimed::No | Claimed::NotYet => TransferVerdict::Waits,
         }
     }
 
@@ -285,7 +297,7 @@ impl Room {
             .transfer_of(player)
             .and_then(|effect| part.outbox()[&effect].mail_target());
         let world = target.and_then(|target| Some(target.split_once('/')?.0));
-        zone.ledger
+        zone.write_log
             .places
             .left(player, part, world != self.config.kin.world.as_deref());
     }
@@ -295,7 +307,7 @@ impl Room {
         let part = self.game.part();
         if let Some(zone) = self.zone.as_mut().filter(|_| part.have_all_left()) {
             let players = part.seats().filter_map(|(_, seated)| seated.player);
-            players.for_each(|player| zone.ledger.places.left(player, part, true));
+            players.for_each(|player| zone.write_log.places.left(player, part, true));
         }
     }
 
@@ -310,7 +322,7 @@ impl Room {
             .outbox()
             .get(&effect)
             .and_then(|effect| Some(effect.traveller()?.player));
-        let player = player.filter(|player| zone.ledger.places.is_arriving(*player));
+        let player = player.filter(|player| zone.write_log.places.is_arriving(*player));
         let waits = player.is_some() || !zone.unaddressed.is_empty();
         zone.unaddressed.extend(waits.then(|| (player, event.clone())));
         waits
@@ -331,7 +343,7 @@ impl Room {
 
     /// Whether outputs wait for the store.
     pub(crate) fn is_holding(&self) -> bool {
-        self.zone.as_ref().is_some_and(|zone| zone.ledger.is_holding())
+        self.zone.as_ref().is_some_and(|zone| zone.write_log.is_holding())
     }
 
     /// When [`Room::wake_zone`] or [`Room::take_write`] has something to do.
@@ -341,8 +353,8 @@ impl Room {
         };
         let due = [
             self.waiting.due_ms(),
-            zone.ledger.due_ms(&self.game, &self.config),
-            zone.ledger.places.due_ms(),
+            zone.write_log.due_ms(&self.game, &self.config),
+            zone.write_log.places.due_ms(),
             zone.leave_again_ms,
             zone.may_address().then_some(0),
         ];
@@ -351,7 +363,10 @@ impl Room {
 
     /// Answers those who have waited for places, removes players who are elsewhere, and calls leaves again.
     pub(super) fn wake_zone(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        let writing_since_ms = self.zone.as_ref().and_then(|zone| zone.ledger.unconfirmed_since_ms());
+        let writing_since_ms = self
+            .zone
+            .as_ref()
+            .and_then(|zone| zone.write_log.unconfirmed_since_ms());
         if let Some(why) = self.waiting.look(now_ms, self.game.part(), writing_since_ms) {
             self.log.warn(now_ms, why.to_string(), out);
         }
@@ -363,7 +378,7 @@ impl Room {
             self.follow_ups
                 .extend(zone.unaddressed.drain(..).map(|(_, event)| event));
         }
-        let (part, places) = (self.game.part(), &mut zone.ledger.places);
+        let (part, places) = (self.game.part(), &mut zone.write_log.places);
         if zone.leave_again_ms.take_if(|at_ms| now_ms >= *at_ms).is_some() {
             let owed = part.owed_leaves().filter_map(|(seat, _, again)| Some((seat, again?)));
             if let Some((seat, again)) = owed.min_by_key(|(seat, _)| (*seat <= zone.left_again, *seat)) {

@@ -13,7 +13,7 @@ use rookery_store::{JournalPiece, StoreError, Title, ZoneWrite};
 use tokio::sync::{Semaphore, mpsc};
 
 use super::{GROUP_BYTES_MAX, GROUP_LEN_MAX, Progress, Writer};
-use crate::room::{JournalWrite, LedgerWrite};
+use crate::room::{JournalWrite, LogWrite};
 
 /// Transactions at the same time, of each kind. The rest of the node needs connections too.
 const RECORDS_AT_ONCE: usize = 2;
@@ -21,7 +21,7 @@ const OTHERS_AT_ONCE: usize = 3;
 const BASES_AT_ONCE: usize = 2;
 
 /// A write, with the zone and the epoch under which it is made.
-pub(super) type Queued = (MatchId, u64, Arc<LedgerWrite>);
+pub(super) type Queued = (MatchId, u64, Arc<LogWrite>);
 
 /// Makes queued writes until the node stops.
 pub(super) async fn run<F: Fn(MatchId)>(
@@ -122,7 +122,7 @@ impl<F: Fn(MatchId)> Writer<F> {
 }
 
 /// A write as the store takes it.
-pub fn encode(id: MatchId, epoch: u64, write: &LedgerWrite) -> ZoneWrite {
+pub fn encode(id: MatchId, epoch: u64, write: &LogWrite) -> ZoneWrite {
     let piece = write.journal.clone().map(|journal| match journal {
         JournalWrite::Base { last, room } => JournalPiece {
             after: 0,

@@ -8,7 +8,7 @@ use rookery_protocol::peer::insight::LogLine;
 use rookery_protocol::trouble::{ModuleTrouble, Occurrence, Trouble, TroubleKind};
 use rookery_protocol::{MatchId, PlayerId};
 
-use super::ledger::example_of;
+use super::trouble_counts::example_of;
 use super::{LOOK_EVERY, Logs, Waiting};
 
 /// The kind of the entry that marks a successful upgrade among a match's trouble. Its count is 0, and it is never shown.
@@ -45,9 +45,10 @@ impl Logs {
         }
         let mut waiting = self.waiting.lock();
         let (visitor, now_us) = (waiting.visitors.get(&match_id).copied(), self.context.unix_ms() * 1_000);
-        let (entry, has_grown) = waiting
-            .ledger
-            .count((match_id, module), occurrence, visitor.is_some(), now_us);
+        let (entry, has_grown) =
+            waiting
+                .trouble_counts
+                .count((match_id, module), occurrence, visitor.is_some(), now_us);
         let count = entry.count;
         if has_grown {
             let mut entry = entry.clone();
@@ -72,17 +73,17 @@ impl Logs {
     }
 
     /// Moves a match's counts into its log. Further trouble is counted afresh.
-    pub(crate) fn close_ledger(&self, match_id: MatchId) {
+    pub(crate) fn close_trouble_counts(&self, match_id: MatchId) {
         let mut waiting = self.waiting.lock();
-        for entry in waiting.ledger.close(match_id) {
+        for entry in waiting.trouble_counts.close(match_id) {
             self.log_count(&mut waiting, match_id, entry, None);
         }
     }
 
-    pub(super) fn close_ledgers(&self, is_gone: impl Fn(MatchId) -> bool) {
-        let matches = self.waiting.lock().ledger.matches();
+    pub(super) fn close_trouble_counts_where(&self, is_gone: impl Fn(MatchId) -> bool) {
+        let matches = self.waiting.lock().trouble_counts.matches();
         for match_id in matches.into_iter().filter(|match_id| is_gone(*match_id)) {
-            self.close_ledger(match_id);
+            self.close_trouble_counts(match_id);
         }
     }
 
@@ -92,7 +93,7 @@ impl Logs {
         self.context.spawn(async move {
             loop {
                 beat::within(LOOK_EVERY).await;
-                logs.close_ledgers(|match_id| executor.epoch_of(match_id).is_none());
+                logs.close_trouble_counts_where(|match_id| executor.epoch_of(match_id).is_none());
             }
         });
     }
@@ -114,12 +115,17 @@ impl Logs {
         let waiting = self.waiting.lock();
         let lines = waiting.by_match.get(&match_id).into_iter().flat_map(|own| &own.lines);
         let logged = lines.filter_map(|(line, _)| line.trouble.as_deref());
-        waiting.ledger.of_match(match_id).chain(logged).cloned().collect()
+        waiting
+            .trouble_counts
+            .of_match(match_id)
+            .chain(logged)
+            .cloned()
+            .collect()
     }
 
     /// The counts of each module since this node started, with those examples that the store may lack.
     pub fn trouble_of_modules(&self) -> Vec<ModuleTrouble> {
-        let mut all = self.waiting.lock().ledger.of_modules();
+        let mut all = self.waiting.lock().trouble_counts.of_modules();
         for ModuleTrouble { match_id, trouble, .. } in &mut all {
             let own = super::merged(self.trouble_of(*match_id))
                 .into_iter()

@@ -246,7 +246,7 @@ impl Matches {
             }
             if erases && !names.is_empty() {
                 // By then every node has heard of the removal, and admits no further commit.
-                tokio::time::sleep_until((began + 2 * rookery_store::PULSE_EVERY).into()).await;
+                tokio::time::sleep_until((began + 2 * rookery_store::POLL_EVERY).into()).await;
             }
             for name in names.iter().filter(|_| erases) {
                 let mut step = Instant::now();

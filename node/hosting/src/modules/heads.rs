@@ -7,7 +7,7 @@ use std::time::Instant;
 use rookery_base::beat;
 use rookery_boxed::boxed;
 use rookery_cluster::distance::is_far;
-use rookery_store::{PULSE_EVERY, Sign};
+use rookery_store::{POLL_EVERY, Watched};
 
 use super::Modules;
 
@@ -19,13 +19,13 @@ impl Modules {
         loop {
             if !is_far(store.distance()) {
                 seen = None;
-                beat::within(PULSE_EVERY).await;
+                beat::within(POLL_EVERY).await;
                 continue;
             }
-            let Some(pulse) = store.pulse(Sign::Publications, PULSE_EVERY).await else {
+            let Some(change_poll) = store.change_poll(Watched::Publications, POLL_EVERY).await else {
                 continue;
             };
-            let (mark, mut heads) = ((pulse.mark, *store.losses().borrow()), self.heads());
+            let (mark, mut heads) = ((change_poll.mark, *store.losses().borrow()), self.heads());
             if seen.replace(mark) == Some(mark) {
                 // The mark says nothing about a version that no name means.
                 let names = heads.iter_mut().filter(|(reference, _)| !reference.contains('@'));

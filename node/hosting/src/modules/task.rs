@@ -12,7 +12,7 @@ use rookery_boxed::boxed;
 use rookery_cluster::retry;
 use rookery_protocol::Digest;
 use rookery_protocol::error::ErrorCode;
-use rookery_store::Sign;
+use rookery_store::Watched;
 
 use super::precompile::{Head, Outcome, PrecompileQueue};
 use super::{Modules, Purpose, unavailable};
@@ -78,7 +78,7 @@ pub async fn run(modules: Modules) {
         }
         announced = tokio::select! {
             () = modules.inner.announced.notified() => true,
-            () = modules.inner.store.until_changed(Sign::Publications, ASK_EVERY, &mut mark) => false,
+            () = modules.inner.store.until_changed(Watched::Publications, ASK_EVERY, &mut mark) => false,
             () = tokio::time::sleep(pause) => false,
         };
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use rookery_boxed::boxed;
-use rookery_store::{DueSleeper, PULSE_EVERY, Sign};
+use rookery_store::{DueSleeper, POLL_EVERY, Watched};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::queue::taker_of;
@@ -50,8 +50,9 @@ const PAUSE_FOR_EACH: Duration = Duration::from_micros(500);
 pub async fn ring_alarms(matches: Arc<Matches>) {
     let store = matches.context.store();
     loop {
-        let is_due = |pulse: &rookery_store::Pulse| (1..=pulse.now_ms + EARLY_MS).contains(&pulse.mark);
-        store.until_sign(Sign::Alarm, PULSE_EVERY, is_due).await;
+        let is_due =
+            |change_poll: &rookery_store::Polled| (1..=change_poll.now_ms + EARLY_MS).contains(&change_poll.mark);
+        store.until_watched(Watched::Alarm, POLL_EVERY, is_due).await;
         while may_resume(&matches) {
             // The store reports its own outages.
             let due = store.due_sleepers(EARLY_MS, LISTED_AT_ONCE).await.unwrap_or_default();
@@ -112,8 +113,8 @@ pub async fn count_sleepers(matches: Arc<Matches>) {
             let metrics = matches.context.metrics();
             metrics.matches_sleeping.set(count.all as i64);
             metrics.matches_unwakeable.set(count.troubled as i64);
-            if count.owed_upgrades > 0 {
-                super::owed::make_up_for_upgrades(&matches).await;
+            if count.pending_upgrades > 0 {
+                super::pending_upgrade::make_up_for_upgrades(&matches).await;
                 matches.waking.note_change();
             }
         }

@@ -20,7 +20,7 @@ use rookery_protocol::mods::is_marked;
 use rookery_protocol::peer::{self, PeerRequest, UpBody};
 use rookery_protocol::{MatchId, NodeLife};
 use rookery_runtime::wasm::Module;
-use rookery_store::{Cas, Configuration, FinalStatus, Finish, MatchRow, ParkedEntry, ParkedImage, Sign, StoreError};
+use rookery_store::{Cas, Configuration, FinalStatus, Finish, MatchRow, ParkedEntry, ParkedImage, StoreError, Watched};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -85,7 +85,9 @@ pub async fn resume_parked(matches: Arc<Matches>) {
         }
         if current.is_empty() {
             discard(&matches, &void).await;
-            store.until_sign(Sign::Parked, LOOK_EVERY, |pulse| pulse.mark > 0).await;
+            store
+                .until_watched(Watched::Parked, LOOK_EVERY, |change_poll| change_poll.mark > 0)
+                .await;
         } else if Instant::now() < next_try {
             sleep(STALLED_AFTER).await;
         } else if may_resume(&matches) {

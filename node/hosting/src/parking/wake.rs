@@ -25,8 +25,8 @@ use rookery_runtime::wasm::{Image, Manifest};
 use rookery_store::{MatchKind, MatchRow, Save, SleeperRow, StoreError};
 use tokio::sync::watch;
 
-use super::owed::{owe_upgrade, settle_upgrade};
 use super::packed::{unpack, unpacked_bytes};
+use super::pending_upgrade::{owe_upgrade, settle_upgrade};
 use super::queue::{Taker, taker_of};
 use super::resume::{claim, may_resume, takeover_of, takers_among};
 use super::waking::Woken;

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use rookery_executor::executor::TapeOrder;
+use rookery_executor::executor::RecordingOrder;
 use rookery_protocol::MatchId;
 
 /// What may wait, plus one piece. It bridges an outage of the store; after that the recordings get gaps.
@@ -86,12 +86,12 @@ impl<P: Clone> Backlog<P> {
         self.flows.keys().copied().collect()
     }
 
-    pub(super) fn order(&self, match_id: MatchId) -> Option<TapeOrder> {
+    pub(super) fn order(&self, match_id: MatchId) -> Option<RecordingOrder> {
         Some(match self.flows.get(&match_id)? {
-            Flow::Taken => TapeOrder::Cut,
+            Flow::Taken => RecordingOrder::Cut,
             // With less room, the bases of the first matches would break the others again.
-            Flow::Broken if self.bytes < BYTES_MAX / 2 => TapeOrder::Restart,
-            Flow::Broken | Flow::Closed => TapeOrder::Drop,
+            Flow::Broken if self.bytes < BYTES_MAX / 2 => RecordingOrder::Restart,
+            Flow::Broken | Flow::Closed => RecordingOrder::Drop,
         })
     }
 
@@ -145,7 +145,7 @@ mod tests {
         };
         let breaks: Vec<usize> = (0..100).filter(|no| backlog.add(entry(*no, *no == 0))).collect();
         assert_eq!((breaks, backlog.bytes()), (vec![64], BYTES_MAX));
-        assert_eq!(backlog.order(id), Some(TapeOrder::Drop));
+        assert_eq!(backlog.order(id), Some(RecordingOrder::Drop));
         assert_eq!(backlog.done_after(|other| other == id), 64);
 
         let mut written = Vec::new();
@@ -154,18 +154,21 @@ mod tests {
             backlog.finish(batch.len());
         }
         assert_eq!(written, Vec::from_iter(0..64));
-        assert_eq!(backlog.order(id), Some(TapeOrder::Restart));
+        assert_eq!(backlog.order(id), Some(RecordingOrder::Restart));
         backlog.add(entry(100, false));
         assert_eq!(backlog.bytes(), 0, "it would continue what was dropped");
         backlog.add(entry(101, true));
         assert_eq!(
             (backlog.order(id), backlog.done_after(|_| true)),
-            (Some(TapeOrder::Cut), 65)
+            (Some(RecordingOrder::Cut), 65)
         );
 
         backlog.close(id);
         backlog.add(entry(102, true));
-        assert_eq!((backlog.order(id), backlog.batch().len()), (Some(TapeOrder::Drop), 1));
+        assert_eq!(
+            (backlog.order(id), backlog.batch().len()),
+            (Some(RecordingOrder::Drop), 1)
+        );
         backlog.forget(id);
         assert_eq!(backlog.order(id), None);
     }

@@ -11,9 +11,9 @@ use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::{retry, turns};
 use rookery_executor::Executor;
-use rookery_executor::executor::Taped;
+use rookery_executor::executor::RecordedPiece;
 use rookery_protocol::MatchId;
-use rookery_runtime::matches::tape::TapePiece;
+use rookery_runtime::matches::recording_buffer::RecordingPiece;
 use rookery_store::{Appended, NewPiece, RecordingLimits, StoreError};
 use tokio::sync::{Notify, watch};
 
@@ -35,7 +35,7 @@ const DELETE_PAUSE: Duration = Duration::from_millis(5);
 pub struct Recorder {
     context: Arc<NodeContext>,
     executor: Executor,
-    backlog: Mutex<Backlog<Arc<TapePiece>>>,
+    backlog: Mutex<Backlog<Arc<RecordingPiece>>>,
     added: Notify,
     /// Ends the rest of the task that cuts tapes.
     begun: Notify,
@@ -61,12 +61,12 @@ impl Recorder {
     }
 
     /// Takes pieces from an executor thread.
-    pub fn add(&self, taped: Taped) {
-        let Taped {
+    pub fn add(&self, recorded_piece: RecordedPiece) {
+        let RecordedPiece {
             match_id,
             epoch,
             pieces,
-        } = taped;
+        } = recorded_piece;
         for piece in pieces {
             let entry = Entry {
                 match_id,
@@ -119,7 +119,7 @@ impl Recorder {
     async fn cut(&self, matches: &[MatchId]) {
         let order = |match_id: &MatchId| {
             let order = self.backlog.lock().order(*match_id)?;
-            Some(self.executor.order_tape(*match_id, order))
+            Some(self.executor.order_recording(*match_id, order))
         };
         let orders: Vec<_> = matches.iter().filter_map(order).collect();
         join_all(orders).await;
@@ -166,8 +166,8 @@ impl Recorder {
     }
 
     /// Waits for the store as long as it is away. None if it will never take these pieces.
-    async fn write(&self, batch: Vec<Entry<Arc<TapePiece>>>) -> Option<Appended> {
-        let encode = |entry: Entry<Arc<TapePiece>>| NewPiece {
+    async fn write(&self, batch: Vec<Entry<Arc<RecordingPiece>>>) -> Option<Appended> {
+        let encode = |entry: Entry<Arc<RecordingPiece>>| NewPiece {
             match_id: entry.match_id,
             epoch: entry.epoch,
             digest: entry.piece.begins(),

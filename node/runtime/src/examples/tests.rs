@@ -12,7 +12,10 @@ use crate::matches::machine::{Applied, Match};
 use crate::matches::part::{Admission, StartRecord};
 use crate::wasm::{Engine, EngineConfig};
 
-const HOSTILE: (&str, &[u8]) = ("hostile", include_bytes!("../../../../tests/guests/hostile/hostile.wasm"));
+const HOSTILE: (&str, &[u8]) = (
+    "hostile",
+    include_bytes!("../../../../tests/guests/hostile/hostile.wasm"),
+);
 /// A directory with components that scripts/build-modules has built from the current sources.
 const REBUILT: &str = "ROOKERY_REBUILT_MODULES";
 

@@ -14,7 +14,7 @@ use super::event::{Outcome, Record};
 use super::journal::{Checksum, Journal, JournalError};
 use super::machine::{Applied, Diverged, Divergence, Match};
 use super::part::HostPart;
-use super::tape::TapePiece;
+use super::recording_buffer::RecordingPiece;
 use crate::wasm::{Image, Module};
 
 /// The journal's size at which a new base is made in any case.
@@ -117,8 +117,8 @@ impl History {
     }
 
     /// The base and the records since, to begin a chapter of a whole recording.
-    pub(super) fn for_tape(&self) -> TapePiece {
-        TapePiece {
+    pub(super) fn first_piece(&self) -> RecordingPiece {
+        RecordingPiece {
             image: self.image.clone(),
             base: Some(self.part.clone()),
             journal: self.journal.clone(),

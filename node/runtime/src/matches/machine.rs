@@ -28,8 +28,8 @@ use super::event::{Event, Outcome, TrapKind};
 use super::history::History;
 use super::journal::{Journal, Recorded};
 use super::part::{HostPart, StartRecord};
+use super::recording_buffer::RecordingBuffer;
 use super::ring::Ring;
-use super::tape::Tape;
 use crate::prefetch::Region;
 use crate::wasm::host::HostState;
 use crate::wasm::host::bindings::MatchLogic;
@@ -49,9 +49,9 @@ mod insight;
 mod leaving;
 mod seating;
 mod syncing;
-mod taping;
 mod undo;
 mod upgrade;
+mod whole_recording;
 
 pub use self::applied::{Applied, Diverged, Divergence, Ending, GivenUp};
 pub use self::syncing::Step;
@@ -77,7 +77,7 @@ pub struct Match {
     /// Records that were not taken for the store yet; none unless the store has all before them.
     unstored: Option<Box<Journal>>,
     /// None unless the match is recorded whole.
-    tape: Option<Box<Tape>>,
+    recording_buffer: Option<Box<RecordingBuffer>>,
 }
 
 /// How calls of the guest are made.
@@ -144,7 +144,7 @@ impl Match {
             history: Err("nothing is kept of this match".into()),
             uncopied: None,
             unstored: None,
-            tape: None,
+            recording_buffer: None,
         })
     }
 
@@ -283,8 +283,8 @@ impl Match {
             for journal in [&mut self.uncopied, &mut self.unstored].into_iter().flatten() {
                 journal.push(&applied.record, sum.value());
             }
-            if let Some(tape) = &mut self.tape {
-                tape.note(&applied.record, sum.value());
+            if let Some(recording_buffer) = &mut self.recording_buffer {
+                recording_buffer.note(&applied.record, sum.value());
             }
         }
         if let Some(failure) = &mut applied.failure {

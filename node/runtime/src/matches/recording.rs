@@ -14,7 +14,7 @@ use super::event::Outcome;
 use super::journal::{JournalError, Records};
 use super::machine::{Applied, Diverged, Divergence, Match};
 use super::part::{DecodeError, HostPart};
-use super::tape::TapePiece;
+use super::recording_buffer::RecordingPiece;
 use crate::wasm::{Engine, Failure, Image, ImageError, Module, ModuleError};
 
 /// The start of every recording. The last byte is the version.
@@ -47,7 +47,7 @@ impl MatchCapture {
     }
 }
 
-impl TapePiece {
+impl RecordingPiece {
     /// Encodes it as a recording whose sections are empty where it has nothing.
     pub fn record(&self) -> Recording {
         let encoded = |part: &HostPart| Bytes::from(part.encode());

@@ -14,7 +14,7 @@ use rookery_gossip::Membership;
 use rookery_hosting::modules::unavailable;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{self, ContentNews};
-use rookery_store::{ContentOutcome, ContentWrite, Pulse, Sign};
+use rookery_store::{ContentOutcome, ContentWrite, Polled, Watched};
 use tokio::sync::{Notify, watch};
 
 use super::{COMPARE_EVERY_MS, Effect, Input, Item, PAGE_LEN, Replica, Snapshot};
@@ -203,7 +203,10 @@ impl Content {
         let due = tokio::time::sleep(wait);
         if let Some(version) = version {
             let (store, every) = (self.context.store(), Duration::from_millis(COMPARE_EVERY_MS));
-            (store.until_sign(Sign::Content, every, |pulse: &Pulse| pulse.mark != version)).await;
+            (store.until_watched(Watched::Content, every, |change_poll: &Polled| {
+                change_poll.mark != version
+            }))
+            .await;
         }
         due.await;
     }

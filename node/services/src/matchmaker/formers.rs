@@ -13,7 +13,7 @@ use rookery_base::beat;
 use rookery_base::clock::boot_ms;
 use rookery_cluster::deference::{Deference, Holder};
 use rookery_protocol::NodeName;
-use rookery_store::{PULSE_EVERY, Pulse, Sign, StoreError};
+use rookery_store::{POLL_EVERY, Polled, StoreError, Watched};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
@@ -42,7 +42,7 @@ struct State {
     held: BTreeMap<String, Held>,
     deference: BTreeMap<String, Deference>,
     /// None if the last one has failed.
-    pulse: Option<Pulse>,
+    change_poll: Option<Polled>,
     awake_until_ms: u64,
     sweep_all_ms: Option<u64>,
 }
@@ -79,7 +79,11 @@ impl Formers {
 
     /// Whether the workers of other nodes may rest, so that a new ticket must be announced.
     pub(super) fn may_rest(&self) -> bool {
-        self.0.lock().pulse.as_ref().is_none_or(|pulse| pulse.mark == 0)
+        self.0
+            .lock()
+            .change_poll
+            .as_ref()
+            .is_none_or(|change_poll| change_poll.mark == 0)
     }
 
     /// True for one worker in each period.
@@ -105,13 +109,13 @@ impl Matchmaker {
     }
 
     /// Runs while the node has queues.
-    pub(super) async fn follow_pulse(self: Arc<Self>) {
+    pub(super) async fn follow_change_poll(self: Arc<Self>) {
         loop {
-            let pulse = self.context.store().pulse(Sign::Tickets, PULSE_EVERY).await;
-            if pulse.as_ref().is_none_or(|pulse| pulse.mark > 0) {
+            let change_poll = self.context.store().change_poll(Watched::Tickets, POLL_EVERY).await;
+            if change_poll.as_ref().is_none_or(|change_poll| change_poll.mark > 0) {
                 self.formers.wake();
             }
-            self.formers.0.lock().pulse = pulse;
+            self.formers.0.lock().change_poll = change_poll;
         }
     }
 
@@ -181,9 +185,15 @@ impl Matchmaker {
 
     fn may_hold(&self, name: &str, nearer: &[NodeName]) -> bool {
         let State {
-            held, deference, pulse, ..
+            held,
+            deference,
+            change_poll,
+            ..
         } = &mut *self.formers.0.lock();
-        let holder = match pulse.as_ref().map(|pulse| pulse.leases.get(name)?.holder.as_ref()) {
+        let holder = match change_poll
+            .as_ref()
+            .map(|change_poll| change_poll.leases.get(name)?.holder.as_ref())
+        {
             _ if held.contains_key(name) => Holder::ThisNode,
             Some(Some(holder)) => Holder::Other(&holder.name),
             Some(None) => Holder::Nobody,
@@ -198,11 +208,13 @@ impl Matchmaker {
     /// Whether it is worth asking for a lease.
     fn may_be_free(&self, name: &str, now_ms: u64) -> bool {
         let state = self.formers.0.lock();
-        let is_taken = state.pulse.as_ref().is_some_and(|pulse| {
-            pulse.leases.get(name).is_some_and(|lease| {
+        let is_taken = state.change_poll.as_ref().is_some_and(|change_poll| {
+            change_poll.leases.get(name).is_some_and(|lease| {
                 let is_others = (lease.holder.as_ref()).is_some_and(|holder| holder.name != self.context.local().name);
                 // A longer one is from before the database's clock was set back.
-                is_others && now_ms < pulse.asked_ms + lease.left_ms && lease.left_ms <= self.timing().former.lasts_ms
+                is_others
+                    && now_ms < change_poll.asked_ms + lease.left_ms
+                    && lease.left_ms <= self.timing().former.lasts_ms
             })
         });
         !is_taken && !state.held.contains_key(name)

@@ -162,7 +162,7 @@ impl Matchmaker {
         *self.notifications() = notifications;
         // Their parties may have joined the queue through a node that had it sooner.
         self.changes.add(sessions.iter().map(|session| session.player()));
-        shared.spawn(self, Arc::clone(self).follow_pulse());
+        shared.spawn(self, Arc::clone(self).follow_change_poll());
         shared.spawn(self, Arc::clone(self).keep_leases());
         shared.spawn(self, Arc::clone(self).watch());
         shared.spawn(self, Arc::clone(self).announce_vacancies());

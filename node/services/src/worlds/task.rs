@@ -12,7 +12,7 @@ use rookery_gossip::{MemberState, Members};
 use rookery_hosting::zones::params_of;
 use rookery_protocol::peer::MoveCause;
 use rookery_protocol::{MatchId, NodeLife, NodeName};
-use rookery_store::{MatchStatus, Sign, ZoneRow};
+use rookery_store::{MatchStatus, Watched, ZoneRow};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -127,7 +127,7 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
 }
 
 /// Waits for the next round, and returns whether these rows are still those of the store. Without worlds there are no rounds.
-/// `owned_mark` is the last mark of [`Sign::OwnedZones`].
+/// `owned_mark` is the last mark of [`Watched::OwnedZones`].
 async fn next_round(
     worlds: &Worlds,
     settings: &GameSettings,
@@ -143,9 +143,13 @@ async fn next_round(
         return false;
     };
     if rows.sleeping > 0 {
-        let pulse = worlds.context.store().pulse(Sign::OwnedZones, OBSERVE_EVERY).await;
+        let change_poll = worlds
+            .context
+            .store()
+            .change_poll(Watched::OwnedZones, OBSERVE_EVERY)
+            .await;
         let (mark, for_ms) = (
-            pulse.map(|pulse| pulse.mark),
+            change_poll.map(|change_poll| change_poll.mark),
             if rows.are_all_asleep {
                 ASLEEP_FOR_MS
             } else {
@@ -155,10 +159,10 @@ async fn next_round(
         return std::mem::replace(owned_mark, mark) == mark && mark.is_some() && boot_ms() < rows.read_ms + for_ms;
     }
     *owned_mark = None;
-    let sign = Sign::Zones(overview::names(&settings.worlds));
-    let pulse = worlds.context.store().pulse(sign, OBSERVE_EVERY).await;
+    let sign = Watched::Zones(overview::names(&settings.worlds));
+    let change_poll = worlds.context.store().change_poll(sign, OBSERVE_EVERY).await;
     let mark: u64 = rows.by_name.values().map(ZoneRow::mark).sum();
-    pulse.is_some_and(|pulse| pulse.mark == mark) && boot_ms() < rows.read_ms + UNCHANGED_FOR_MS
+    change_poll.is_some_and(|change_poll| change_poll.mark == mark) && boot_ms() < rows.read_ms + UNCHANGED_FOR_MS
 }
 
 /// Reads the state that placement decides by, and the rows unless they are known; none when the store does not answer.

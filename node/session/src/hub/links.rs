@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 use super::Hub;
 use crate::link::{MatchLink, Route, Uplink};
-use crate::{Arrival, SharedLink};
+use crate::{IncomingTransfer, SharedLink};
 
 /// How often links are woken that have something to do.
 const WAKE_EVERY: Duration = Duration::from_millis(50);
@@ -116,7 +116,7 @@ impl Hub {
             } => {
                 let owner = from.clone();
                 if let Some(session) = self.sessions().get(session) {
-                    session.player_arrived(Arrival {
+                    session.player_arrived(IncomingTransfer {
                         from: left,
                         to: match_id,
                         owner,

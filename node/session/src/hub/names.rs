@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rookery_auth::{ACCESS_LIFETIME, Admission, REVOKED_FOR};
 use rookery_protocol::PlayerId;
-use rookery_store::{Renamed, Sign, StoreError};
+use rookery_store::{Renamed, StoreError, Watched};
 
 use super::Hub;
 
@@ -76,14 +76,14 @@ impl Hub {
         let store = self.context().store();
         let mut since_ms = self.context().unix_ms().saturating_sub(REVOKED_FOR.as_millis() as u64);
         loop {
-            let pulse = store.pulse(Sign::Renames, FOLLOW_EVERY).await;
-            let read = match &pulse {
+            let change_poll = store.change_poll(Watched::Renames, FOLLOW_EVERY).await;
+            let read = match &change_poll {
                 Some(unchanged) if unchanged.mark < since_ms => Ok(0),
                 Some(_) | None => self.read_renames(since_ms).await,
             };
             match read {
                 Ok(last_ms) => {
-                    let now_ms = pulse.map_or(last_ms, |pulse| pulse.now_ms);
+                    let now_ms = change_poll.map_or(last_ms, |change_poll| change_poll.now_ms);
                     since_ms = since_ms.max(now_ms.saturating_sub(OVERLAP_MS));
                 }
                 // The store logs its outages itself.

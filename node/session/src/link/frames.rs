@@ -94,7 +94,7 @@ impl<L: Listener> MatchLink<L> {
         if self.paused_for.take().is_some() && !reset {
             self.notify_resumed();
         }
-        if self.ending.is_some() && !self.has_followers() {
+        if self.ending.is_some() && !self.has_open_transfers() {
             self.over = true;
         }
         if self.over {

@@ -291,7 +291,7 @@ impl<L: Listener> MatchLink<L> {
         self.pending.len() < before
     }
 
-    pub(super) fn has_followers(&self) -> bool {
+    pub(super) fn has_open_transfers(&self) -> bool {
         self.pending.values().any(|pending| pending.moved_from().is_some())
     }
 

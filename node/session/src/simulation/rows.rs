@@ -21,7 +21,10 @@ use super::*;
 
 const MATCH: MatchId = MatchId::from_u128(7);
 const SEAT: Seat = 1;
-const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../protocol/state/tests/golden/drawn.jsonl");
+const GOLDEN: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../../protocol/state/tests/golden/drawn.jsonl"
+);
 const GOLDEN_MS: u64 = 4_000;
 
 /// From here on a client without jitter shows whole milliseconds, which is what an input can name.

@@ -2,7 +2,7 @@
 
 use parking_lot::Mutex;
 use rookery_protocol::NodeLife;
-use rookery_protocol::peer::lineage::Primary;
+use rookery_protocol::peer::failover::Primary;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;

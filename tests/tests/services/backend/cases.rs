@@ -4,7 +4,10 @@ use rookery_tests::harness::Encoding;
 
 use super::*;
 
-const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../wasm-sdk/typescript/test/backend/cases.ts");
+const SCRIPT: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../wasm-sdk/typescript/test/backend/cases.ts"
+);
 
 const TOKEN: &str = "a-token-of-the-sender-of-hooks";
 

@@ -24,9 +24,9 @@ fn base() -> Recording {
         .unwrap();
     let mut game = Match::create(&module, StartRecord::new(MatchId::from_u128(5), &module, 7, 0)).unwrap();
     game.keep_history();
-    game.begin_tape();
+    game.begin_recording();
     game.apply(0, Event::Start, &mut Applied::default());
-    game.cut_tape().into_iter().next().unwrap().record()
+    game.cut_piece().into_iter().next().unwrap().record()
 }
 
 fn input(seat: u32, data: &'static str) -> Event {

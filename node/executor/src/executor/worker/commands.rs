@@ -363,9 +363,9 @@ impl Worker {
                     });
                 }
             }
-            ControlCommand::LedgerWritten { epoch, lost } => {
+            ControlCommand::LogWritten { epoch, lost } => {
                 if let Some(slot) = slot {
-                    self.ledger_written(slot, epoch, lost.as_deref());
+                    self.log_written(slot, epoch, lost.as_deref());
                 }
             }
             ControlCommand::Fenced { epoch } => {
@@ -437,9 +437,9 @@ impl Worker {
                 let owned = slot.and_then(|slot| self.rooms[slot].as_mut());
                 let _ = reply.send(owned.and_then(|owned| owned.room.end_profile()));
             }
-            ControlCommand::Tape { order, reply } => {
+            ControlCommand::RecordingBuffer { order, reply } => {
                 if let Some(slot) = slot {
-                    self.order_tape(slot, order);
+                    self.order_recording(slot, order);
                 }
                 let _ = reply.send(());
             }
@@ -597,7 +597,7 @@ impl Worker {
     /// Adds a room that is new on this node. Its match's clock continues from `now_ms`.
     fn add_new(&mut self, mut room: Room, now_ms: u64, metrics: ModuleMetrics, tenancy: Option<Tenancy>) -> usize {
         if self.callbacks.is_recorded(room.game().module(), room.id()) {
-            room.begin_tape();
+            room.begin_recording();
         }
         self.read_clock();
         metrics.owned.inc();
@@ -640,7 +640,7 @@ impl Worker {
             let is_save = |effect: &RoomEffect| {
                 matches!(
                     effect,
-                    RoomEffect::Save(_) | RoomEffect::SaveImage(_) | RoomEffect::Ledger(_)
+                    RoomEffect::Save(_) | RoomEffect::SaveImage(_) | RoomEffect::WriteLog(_)
                 )
             };
             out[before..].iter().any(is_save)

@@ -21,8 +21,8 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::away::Away;
 use super::owned::Owned;
-use super::station::Station;
 use super::tallies::TallyIndex;
+use super::worker_cell::WorkerCell;
 use super::{NOT_BRIEF_FOR, Place, Worker};
 use crate::room::Room;
 use crate::throttle::Work;
@@ -56,7 +56,7 @@ struct Stepped {
 
 impl Worker {
     /// From now on long calls of this home's rooms give way.
-    pub(super) fn begin_giving_way(&mut self, station: Weak<Station>) {
+    pub(super) fn begin_giving_way(&mut self, worker_cell: Weak<WorkerCell>) {
         on_long_call(give_way);
         // The stand-in learns its match when it is needed.
         let (place, threads) = (Place::Aside(MatchId::from_u128(0)), Arc::clone(&self.threads));
@@ -68,7 +68,7 @@ impl Worker {
             fence,
             self.clock_start,
         )));
-        self.station = station;
+        self.worker_cell = worker_cell;
     }
 
     /// Steps a room that was taken from this slot. Afterwards this may be another worker, in which the slot is free for it too.
@@ -123,7 +123,7 @@ impl Worker {
         self.read_clock();
         self.brief_from = self.clock + NOT_BRIEF_FOR;
         (self.threads.throttle()).count(room.module, room.work, GIVE_WAY_AFTER, self.clock);
-        self.begin_giving_way(self.station.clone());
+        self.begin_giving_way(self.worker_cell.clone());
     }
 
     /// The last that a stand-in does.
@@ -140,13 +140,13 @@ impl Worker {
 fn give_way() {
     let mut home = HOME.take();
     if let Some(Home::Here(worker, _)) = &home
-        && let Some(station) = worker.station.upgrade()
+        && let Some(worker_cell) = worker.worker_cell.upgrade()
         && let Some(Home::Here(mut worker, room)) = home.take()
     {
         let metrics = Box::new(worker.tallies.metrics(room.tally).clone());
-        let is_in_task = !station.is_own_thread();
+        let is_in_task = !worker_cell.is_own_thread();
         worker.leave_behind(&room);
-        station.relieve(worker);
+        worker_cell.relieve(worker);
         home = Some(Home::Gone { metrics, is_in_task });
     }
     // Sockets and timers must not wait for the call either. Tokio offers a worker's tasks to another thread while the worker blocks, and

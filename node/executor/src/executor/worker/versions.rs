@@ -62,8 +62,8 @@ impl Worker {
             return Err(stays(reason));
         }
         if is_recorded && let Some(owned) = &mut self.rooms[slot] {
-            owned.room.begin_tape();
-            owned.hand_out_tape(&*self.callbacks);
+            owned.room.begin_recording();
+            owned.hand_out_piece(&*self.callbacks);
         }
         Ok((epoch, before))
     }

@@ -104,7 +104,7 @@ impl Writes {
                 epoch: room.epoch(),
                 module: room.module().into(),
                 is_private: room.is_private(),
-                is_recorded: room.game().has_tape(),
+                is_recorded: room.game().is_recorded_whole(),
                 id,
                 effect,
             };

@@ -27,7 +27,7 @@ use rookery_script::{ENGINE, Project};
 
 use self::store::Store;
 use super::{config, join_request, life, player};
-use crate::room::{Absence, Kin, LedgerWrite, Rebuilt, Resumption, Room, RoomConfig, RoomEffect};
+use crate::room::{Absence, Kin, LogWrite, Rebuilt, Resumption, Room, RoomConfig, RoomEffect};
 use crate::saver::zones::encode;
 
 const NAMES: [&str; 3] = ["w/a", "w/b", "w/c"];
@@ -62,7 +62,7 @@ enum Word {
     Mail(Box<MailMessage>),
     Receipt(Receipt),
     Find(String),
-    Write(Arc<LedgerWrite>),
+    Write(Arc<LogWrite>),
     Written(Option<Vec<PlayerId>>),
     Perform(EffectId, Effect),
     Answer(EffectId, u32, Vec<Entry>),
@@ -234,7 +234,7 @@ impl World {
         room.finish_busy(now_ms, &mut out);
         step(room, now_ms, &mut out);
         room.hold(now_ms, &mut out);
-        out.extend(room.take_write(now_ms).map(RoomEffect::Ledger));
+        out.extend(room.take_write(now_ms).map(RoomEffect::WriteLog));
         room.flush(|_, _| true);
         for effect in room
             .game()
@@ -256,7 +256,7 @@ impl World {
                 }
                 RoomEffect::Receipt { receipt, .. } => self.send(at, Word::Receipt(receipt)),
                 RoomEffect::Find { name } | RoomEffect::Summon { name } => self.send(at, Word::Find(name)),
-                RoomEffect::Ledger(write) => self.send(at, Word::Write(write)),
+                RoomEffect::WriteLog(write) => self.send(at, Word::Write(write)),
                 RoomEffect::Perform { id, effect } => self.zones[at].requests.push_back(Word::Perform(id, effect)),
                 RoomEffect::Over(_) => self.zones[at].requests.push_back(Word::End),
                 RoomEffect::Save(saved) => {

@@ -26,7 +26,7 @@ impl Owner {
     fn start(module: &Module) -> Self {
         let mut game = Match::create(module, StartRecord::new(MatchId::from_u128(5), module, 7, 0)).unwrap();
         game.keep_history();
-        game.begin_tape();
+        game.begin_recording();
         game.apply(0, Event::Start, &mut Applied::default());
         Self { game, epoch: 1 }
     }
@@ -35,7 +35,7 @@ impl Owner {
     fn successor(&mut self, incarnation: u32) -> Self {
         let (part, image) = (self.game.part().clone(), self.game.image(None).unwrap());
         let mut game = Match::from_base(self.game.module(), part.resumed(incarnation, 0), Some(image)).unwrap();
-        game.begin_tape();
+        game.begin_recording();
         let epoch = self.epoch + 1;
         Self { game, epoch }
     }
@@ -58,7 +58,7 @@ impl Owner {
     }
 
     fn cut(&mut self) -> Vec<Arc<Piece>> {
-        let pieces = self.game.cut_tape().into_iter();
+        let pieces = self.game.cut_piece().into_iter();
         let stored = pieces.map(|piece| Recording::decode(&piece.record().encode()).unwrap());
         stored.map(|piece| Piece::read(piece, self.epoch).unwrap()).collect()
     }

@@ -81,19 +81,19 @@ impl Match {
     /// The copy does not behave as the original did, and cannot be continued.
     pub fn follow(&mut self, recorded: Recorded, module: &Module, applied: &mut Applied) -> Result<(), Diverged> {
         if matches!(recorded.event, Event::Upgrade { .. }) {
-            let tape = self.tape.take();
+            let recording_buffer = self.recording_buffer.take();
             *self = Self::restore(module, self.part().clone()).map_err(|failure| Diverged {
                 event: recorded.no,
                 how: Divergence::Instance(failure),
             })?;
             self.keep_history();
-            self.continue_tape(tape);
+            self.continue_recording(recording_buffer);
         }
         self.replay(recorded, applied)?;
         if let Ok(history) = &mut self.history {
             history.note(&applied.record, applied.checksum());
-            if let Some(tape) = &mut self.tape {
-                tape.note(&applied.record, applied.checksum().value());
+            if let Some(recording_buffer) = &mut self.recording_buffer {
+                recording_buffer.note(&applied.record, applied.checksum().value());
             }
         }
         Ok(())

@@ -109,10 +109,10 @@ impl Match {
             Ok(image) => {
                 let took = history.event_time();
                 history.renew(image, self.instance.state().part.clone());
-                if let Some(tape) = &mut self.tape
-                    && tape.wants_base(history.image(), history.part(), took, &self.module)
+                if let Some(recording_buffer) = &mut self.recording_buffer
+                    && recording_buffer.wants_base(history.image(), history.part(), took, &self.module)
                 {
-                    tape.begin_chapter(history.for_tape());
+                    recording_buffer.begin_chapter(history.first_piece());
                 }
             }
             Err(failure) => self.history = Err(format!("the match could not be captured: {failure}").into()),

@@ -66,7 +66,7 @@ impl Match {
         if let Some(uncopied) = &mut next.uncopied {
             uncopied.push(&applied.record, applied.checksum().value());
         }
-        next.continue_tape(self.tape.take());
+        next.continue_recording(self.recording_buffer.take());
         *self = next;
         Ok(())
     }

@@ -36,7 +36,7 @@ struct Play {
     applied: Applied,
     traps: usize,
     /// All events since the start.
-    tape: Journal,
+    journal: Journal,
 }
 
 impl Play {
@@ -50,7 +50,7 @@ impl Play {
             now_ms: 0,
             applied: Applied::default(),
             traps: 0,
-            tape: Journal::after(0, 0),
+            journal: Journal::after(0, 0),
         };
         play.apply(Event::Start);
         play
@@ -64,7 +64,7 @@ impl Play {
         let mut events = std::collections::VecDeque::from([event]);
         while let Some(event) = events.pop_front() {
             self.game.apply(self.now_ms, event, &mut self.applied);
-            self.tape.push(&self.applied.record, self.applied.checksum().value());
+            self.journal.push(&self.applied.record, self.applied.checksum().value());
             self.traps += usize::from(matches!(self.applied.record.outcome, Outcome::Trapped(_)));
             assert_eq!(self.applied.given_up, None, "{:?}", self.applied.failure);
             events.extend(self.applied.follow_ups.drain(..));
@@ -279,7 +279,7 @@ fn a_long_match_with_traps_is_the_same_from_its_start_from_its_base_and_from_any
     let mut play = Play::of(&module, 17);
     let (mut bases, mut moment) = (0, None);
     let moment_at = events / 4 + play.below(events / 2);
-    while play.tape.events() < events {
+    while play.journal.events() < events {
         if play.below(one_in) == 0 {
             let host_call = 1 + play.below(3) as u32;
             play.game.abort_at_host_call(Some(host_call));
@@ -291,7 +291,7 @@ fn a_long_match_with_traps_is_the_same_from_its_start_from_its_base_and_from_any
             play.game.renew_base();
             bases += 1;
         }
-        if moment.is_none() && play.tape.events() >= moment_at {
+        if moment.is_none() && play.journal.events() >= moment_at {
             moment = Some(Moment::of(&mut play.game));
         }
     }
@@ -307,7 +307,7 @@ fn a_long_match_with_traps_is_the_same_from_its_start_from_its_base_and_from_any
     let from_moment = (moment.event_no, moment.restored(&module));
     for (since, mut again) in [from_start, from_moment] {
         let mut applied = Applied::default();
-        for recorded in Records::read(play.tape.encode().into()).unwrap() {
+        for recorded in Records::read(play.journal.encode().into()).unwrap() {
             let recorded: Recorded = recorded.unwrap();
             if recorded.no > since {
                 again.replay(recorded, &mut applied).unwrap();

@@ -33,20 +33,20 @@ impl Worker {
     }
 
     /// Begins the write of a zone that is due. There is at most one for all events of a pass.
-    pub(in crate::executor::worker) fn write_ledger(&mut self, slot: usize) {
+    pub(in crate::executor::worker) fn write_zone_log(&mut self, slot: usize) {
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
             return;
         };
         let now_ms = owned.match_ms(self.clock.as_micros() as u64);
         if let Some(write) = owned.room.take_write(now_ms) {
-            let mut effects = vec![RoomEffect::Ledger(write)];
+            let mut effects = vec![RoomEffect::WriteLog(write)];
             owned.hold(now_ms, &mut effects);
             self.perform(slot, &mut effects);
         }
     }
 
     /// The store has answered a write of a zone under this epoch. What has waited for it leaves.
-    pub(in crate::executor::worker) fn ledger_written(&mut self, slot: usize, epoch: u64, lost: Option<&[PlayerId]>) {
+    pub(in crate::executor::worker) fn log_written(&mut self, slot: usize, epoch: u64, lost: Option<&[PlayerId]>) {
         let Some(owned) = self.rooms[slot].as_mut().filter(|owned| owned.first_epoch <= epoch) else {
             return;
         };

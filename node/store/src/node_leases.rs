@@ -29,7 +29,7 @@ pub struct Report {
 
 /// One registered life.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RollRow {
+pub struct NodeLeaseRow {
     pub life: NodeLife,
     /// Changes with each renewal.
     pub stamp: u64,
@@ -43,7 +43,7 @@ pub struct RollRow {
     pub votes: Vec<NodeName>,
 }
 
-impl RollRow {
+impl NodeLeaseRow {
     /// Whether this node is one of its witnesses, and has not given it up.
     pub fn awaits_vote_of(&self, name: &NodeName) -> bool {
         self.witnesses().contains(name) && !self.votes.contains(name)
@@ -108,7 +108,7 @@ macro_rules! select {
     };
 }
 
-const ROLL: Sql = Sql::both(select!("where renewed_at > 0 order by name"));
+const NODE_LEASES: Sql = Sql::both(select!("where renewed_at > 0 order by name"));
 
 const LOCK: Sql = Sql {
     sqlite: select!("where name = $1 and generation = $2 and renewal = $3"),
@@ -220,9 +220,9 @@ impl Store {
     }
 
     /// All lives that have neither ended in order nor been declared dead.
-    pub async fn roll(&self) -> Result<Vec<RollRow>, StoreError> {
-        let rows = super::sql::urgently(self.read("list_nodes", &ROLL, args![])).await?;
-        rows.iter().map(roll_row).collect()
+    pub async fn node_leases(&self) -> Result<Vec<NodeLeaseRow>, StoreError> {
+        let rows = super::sql::urgently(self.read("list_nodes", &NODE_LEASES, args![])).await?;
+        rows.iter().map(node_lease_row).collect()
     }
 
     /// Writes that a witness has given a life up, unless that has renewed its row after this renewal. Returns whether its lease is over.
@@ -231,7 +231,7 @@ impl Store {
             let row = transaction
                 .row(&LOCK, args![life.name.as_str(), life.generation, renewal])
                 .await?;
-            let Some(mut row) = row.as_ref().map(roll_row).transpose()? else {
+            let Some(mut row) = row.as_ref().map(node_lease_row).transpose()? else {
                 return Ok(false);
             };
             if row.awaits_vote_of(witness) {
@@ -288,7 +288,7 @@ impl Store {
     }
 }
 
-fn roll_row(row: &Row) -> Result<RollRow, StoreError> {
+fn node_lease_row(row: &Row) -> Result<NodeLeaseRow, StoreError> {
     let life = NodeLife {
         name: row.parse("name")?,
         generation: row.unsigned("generation")?,
@@ -297,7 +297,7 @@ fn roll_row(row: &Row) -> Result<RollRow, StoreError> {
     let report = row
         .get::<Option<String>>("report")?
         .and_then(|text| serde_json::from_str::<Report>(&text).ok());
-    Ok(RollRow {
+    Ok(NodeLeaseRow {
         stamp: row.unsigned("renewed_at")?,
         silent_ms: row.get::<i64>("silent")?.max(0) as u64,
         renewal: row.unsigned("renewal")?,

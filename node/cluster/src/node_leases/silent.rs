@@ -4,7 +4,7 @@ use rookery_boxed::boxed;
 use rookery_config::Timing;
 use rookery_ownership::quorum;
 use rookery_protocol::NodeLife;
-use rookery_store::{PairCount, RollRow, StoreError};
+use rookery_store::{NodeLeaseRow, PairCount, StoreError};
 
 use super::MARGIN_MS;
 use crate::member::LocalMember;
@@ -36,16 +36,17 @@ impl LocalMember {
     /// # Errors
     /// The store's.
     pub async fn silent(&self) -> Result<Silent, StoreError> {
-        self.silent_among(&self.context.store().roll().await?).await
+        self.silent_among(&self.context.store().node_leases().await?).await
     }
 
-    pub(super) fn is_silent(&self, row: &RollRow) -> bool {
+    pub(super) fn is_silent(&self, row: &NodeLeaseRow) -> bool {
         row.silent_ms >= self.context.config().timing().stopped_after_ms() && !self.is_member(&row.life)
     }
 
-    pub(super) async fn silent_among(&self, rows: &[RollRow]) -> Result<Silent, StoreError> {
+    pub(super) async fn silent_among(&self, rows: &[NodeLeaseRow]) -> Result<Silent, StoreError> {
         let timing = self.context.config().timing();
-        let (silent, living): (Vec<&RollRow>, Vec<&RollRow>) = rows.iter().partition(|row| self.is_silent(row));
+        let (silent, living): (Vec<&NodeLeaseRow>, Vec<&NodeLeaseRow>) =
+            rows.iter().partition(|row| self.is_silent(row));
         if silent.is_empty() {
             return Ok(Silent::default());
         }
@@ -57,13 +58,14 @@ impl LocalMember {
 
 fn summarize(
     timing: &Timing,
-    silent: &[&RollRow],
-    living: &[&RollRow],
+    silent: &[&NodeLeaseRow],
+    living: &[&NodeLeaseRow],
     spared: &[NodeLife],
     pairs: Vec<PairCount>,
 ) -> Silent {
-    let names = |pair: &PairCount, row: &RollRow| pair.owner == row.life || pair.backup.as_ref() == Some(&row.life);
-    let left_ms = |pair: &PairCount, row: &RollRow| {
+    let names =
+        |pair: &PairCount, row: &NodeLeaseRow| pair.owner == row.life || pair.backup.as_ref() == Some(&row.life);
+    let left_ms = |pair: &PairCount, row: &NodeLeaseRow| {
         let may_vote = |name: &&_| row.votes.contains(name) || living.iter().any(|other| other.life.name == **name);
         let is_early = quorum::is_given_up(row.witnesses().len(), row.witnesses().iter().filter(may_vote).count());
         let lease_ms = match pair.backup {
@@ -75,7 +77,7 @@ fn summarize(
         lease_ms.saturating_sub(row.silent_ms)
     };
     let is_stranded = |pair: &PairCount| !living.iter().any(|row| names(pair, row));
-    let node = |row: &&RollRow| {
+    let node = |row: &&NodeLeaseRow| {
         let own = || pairs.iter().filter(|pair| names(pair, row));
         let waits = own().filter(|pair| is_stranded(pair)).flat_map(|pair| {
             silent

@@ -12,7 +12,7 @@ const STEP: Duration = Duration::from_millis(10);
 struct World {
     now: Time,
     timing: Timing,
-    vigils: Vec<Vigil>,
+    ping_schedules: Vec<PingSchedule>,
     next_wake: Vec<Time>,
     /// By sender and receiver.
     traffic: Vec<Vec<Traffic>>,
@@ -42,7 +42,9 @@ impl World {
         let mut world = Self {
             now: Time::ZERO,
             timing,
-            vigils: (0..count).map(|index| Vigil::new(life(index).node, timing)).collect(),
+            ping_schedules: (0..count)
+                .map(|index| PingSchedule::new(life(index).node, timing))
+                .collect(),
             next_wake: phases
                 .iter()
                 .map(|phase| timing.gossip_interval * *phase / 10)
@@ -61,7 +63,7 @@ impl World {
         let until = self.now + span;
         while self.now < until {
             self.now += STEP;
-            for node in 0..self.vigils.len() {
+            for node in 0..self.ping_schedules.len() {
                 if !self.stopped.contains(&node) && self.now >= self.next_wake[node] {
                     self.wake(node);
                 }
@@ -75,7 +77,7 @@ impl World {
     }
 
     fn wake(&mut self, node: usize) {
-        let others = (0..self.vigils.len()).filter(|other| *other != node && !self.gone.contains(other));
+        let others = (0..self.ping_schedules.len()).filter(|other| *other != node && !self.gone.contains(other));
         let reading = |other: usize| Reading {
             life: life(other),
             connection: Some((0, self.traffic[node][other])),
@@ -84,8 +86,8 @@ impl World {
             needs_alert: false,
         };
         let (readings, mut effects): (Vec<_>, _) = (others.map(reading).collect(), Vec::new());
-        self.vigils[node].wake(self.now, &readings, &mut effects);
-        let is_waiting = self.vigils[node].is_waiting();
+        self.ping_schedules[node].wake(self.now, &readings, &mut effects);
+        let is_waiting = self.ping_schedules[node].is_waiting();
         self.next_wake[node] = self.now
             + if is_waiting {
                 10 * STEP
@@ -99,7 +101,7 @@ impl World {
                     self.pings += 1;
                     self.traffic[node][to].sent += 1;
                     let arrives = !left.is_zero() && !self.stopped.contains(&to);
-                    if arrives && self.vigils[to].alerted(self.now, &life(node), left) {
+                    if arrives && self.ping_schedules[to].alerted(self.now, &life(node), left) {
                         self.next_wake[to] = self.now;
                     }
                 }
@@ -111,7 +113,7 @@ impl World {
 
     /// Whether each node pings as few as it does at rest.
     fn rests(&mut self) -> bool {
-        let count = self.vigils.len() - self.gone.len();
+        let count = self.ping_schedules.len() - self.gone.len();
         let each = if count - 1 <= ALL_PINGED_UP_TO { count - 1 } else { 1 };
         self.pings = 0;
         self.run(self.timing.gossip_interval * 10);
@@ -161,7 +163,7 @@ proptest! {
 
 #[test]
 fn a_peer_without_a_connection_is_doubted_only_when_its_heartbeats_stop() {
-    let mut vigil = Vigil::new(life(0).node, Profile::Default.timing());
+    let mut ping_schedule = PingSchedule::new(life(0).node, Profile::Default.timing());
     let doubted_at = (1..100).map(|turn| Duration::from_millis(500) * turn).find(|now| {
         let reading = Reading {
             life: life(1),
@@ -171,8 +173,8 @@ fn a_peer_without_a_connection_is_doubted_only_when_its_heartbeats_stop() {
             needs_alert: false,
         };
         let mut effects = Vec::new();
-        vigil.wake(*now, &[reading], &mut effects);
-        assert!(vigil.is_alert(*now));
+        ping_schedule.wake(*now, &[reading], &mut effects);
+        assert!(ping_schedule.is_alert(*now));
         effects == [Effect::Doubt(life(1))]
     });
     assert_eq!(doubted_at, Some(Duration::from_secs(23)));

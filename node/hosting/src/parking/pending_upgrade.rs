@@ -7,7 +7,7 @@ use std::sync::Arc;
 use futures_util::StreamExt;
 use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
-use rookery_store::{MatchRow, OwedUpgrade};
+use rookery_store::{MatchRow, PendingUpgrade};
 
 use crate::matches::Matches;
 use crate::modules::unavailable;
@@ -32,24 +32,26 @@ pub(super) async fn settle_upgrade(matches: &Matches, id: MatchId) {
 
 /// Tries the overdue upgrades of this node's matches, and of those that sleep.
 pub(super) async fn make_up_for_upgrades(matches: &Arc<Matches>) {
-    let owed = matches.context.store().owed_upgrades(OVERDUE_MS).await;
-    let making_up = |owed: OwedUpgrade| async move {
-        match make_up_for(matches, owed).await {
+    let pending_upgrade = matches.context.store().pending_upgrades(OVERDUE_MS).await;
+    let making_up = |pending_upgrade: PendingUpgrade| async move {
+        match make_up_for(matches, pending_upgrade).await {
             Ok(false) => {}
             Err(refusal) if refusal.code == ErrorCode::Unavailable => {}
-            Ok(true) | Err(_) => settle_upgrade(matches, owed.id).await,
+            Ok(true) | Err(_) => settle_upgrade(matches, pending_upgrade.id).await,
         }
     };
-    futures_util::stream::iter(owed.unwrap_or_default())
+    futures_util::stream::iter(pending_upgrade.unwrap_or_default())
         .for_each_concurrent(AT_ONCE, making_up)
         .await;
 }
 
 /// Returns false if it is not this node's turn.
-async fn make_up_for(matches: &Arc<Matches>, owed: OwedUpgrade) -> Result<bool, Refusal> {
-    let row = matches.context.store().read_match(owed.id).await;
+async fn make_up_for(matches: &Arc<Matches>, pending_upgrade: PendingUpgrade) -> Result<bool, Refusal> {
+    let row = matches.context.store().read_match(pending_upgrade.id).await;
     let row = row.map_err(|error| unavailable(&error))?;
-    let Some(row) = row.filter(|row| owed.is_ordered && row.status.is_live() && row.digest != owed.to) else {
+    let Some(row) =
+        row.filter(|row| pending_upgrade.is_ordered && row.status.is_live() && row.digest != pending_upgrade.to)
+    else {
         return Ok(true);
     };
     let is_ours = row.is_sleeping() || row.configuration.owner == *matches.context.local();
@@ -57,6 +59,9 @@ async fn make_up_for(matches: &Arc<Matches>, owed: OwedUpgrade) -> Result<bool, 
         return Ok(false);
     }
     let row = matches.wake(row).await?;
-    let care = Care::of(owed.is_forced);
-    matches.upgrade_match_with(&row, owed.to, care).await.map(|()| true)
+    let care = Care::of(pending_upgrade.is_forced);
+    matches
+        .upgrade_match_with(&row, pending_upgrade.to, care)
+        .await
+        .map(|()| true)
 }

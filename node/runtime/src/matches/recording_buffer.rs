@@ -30,7 +30,7 @@ const CHAPTER_BYTES: usize = 1 << 20;
 
 /// A part of a whole recording as it was taken on the match's thread, to be encoded elsewhere.
 #[derive(Debug)]
-pub struct TapePiece {
+pub struct RecordingPiece {
     pub(super) image: Option<Image>,
     pub(super) base: Option<Box<HostPart>>,
     pub(super) journal: Journal,
@@ -38,7 +38,7 @@ pub struct TapePiece {
     pub(super) end: Option<(Box<HostPart>, Option<Digest>)>,
 }
 
-impl TapePiece {
+impl RecordingPiece {
     /// The version of the module, if the piece begins a chapter.
     pub fn begins(&self) -> Option<Digest> {
         self.base.as_ref().map(|base| base.start().digest)
@@ -61,10 +61,10 @@ fn part_bytes(part: &HostPart) -> usize {
 }
 
 #[derive(Debug)]
-pub(super) struct Tape {
+pub(super) struct RecordingBuffer {
     /// The last pieces of earlier chapters.
-    closed: Vec<TapePiece>,
-    open: TapePiece,
+    closed: Vec<RecordingPiece>,
+    open: RecordingPiece,
     chapter_time: Duration,
     chapter_began_ms: u64,
     /// The chapter's records that were handed out.
@@ -72,9 +72,9 @@ pub(super) struct Tape {
     has_ended: bool,
 }
 
-impl Tape {
+impl RecordingBuffer {
     /// Begins with a piece that has a base.
-    pub(super) fn of(first: TapePiece) -> Self {
+    pub(super) fn of(first: RecordingPiece) -> Self {
         Self {
             closed: Vec::new(),
             chapter_began_ms: first.base.as_ref().map_or(0, |base| base.now_ms()),
@@ -106,7 +106,7 @@ impl Tape {
             || self.chapter_bytes + self.open.journal.len() >= CHAPTER_BYTES.max(base_bytes)
     }
 
-    pub(super) fn begin_chapter(&mut self, first: TapePiece) {
+    pub(super) fn begin_chapter(&mut self, first: RecordingPiece) {
         self.chapter_began_ms = first.base.as_ref().map_or(0, |base| base.now_ms());
         let closed = std::mem::replace(&mut self.open, first);
         self.closed.extend((!closed.is_empty()).then_some(closed));
@@ -123,9 +123,9 @@ impl Tape {
     }
 
     /// Hands out all that has come since the last call. `part` is the match's.
-    pub(super) fn cut(&mut self, part: &HostPart) -> Vec<TapePiece> {
+    pub(super) fn cut(&mut self, part: &HostPart) -> Vec<RecordingPiece> {
         if !self.open.is_empty() {
-            let next = TapePiece {
+            let next = RecordingPiece {
                 image: None,
                 base: None,
                 journal: Journal::after(part.event_no(), part.now_ms()),

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use rookery_protocol::NodeLife;
-use rookery_protocol::peer::lineage::Position;
+use rookery_protocol::peer::failover::Position;
 
 /// A standby that is further behind is seldom promoted.
 const KEPT_FOR_MS: u64 = 10 * 60_000;

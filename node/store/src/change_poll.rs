@@ -1,12 +1,12 @@
 //! The pulse: one statement about every second, which takes the place of all that a node would otherwise poll for.
 //!
-//! A task that waits for a change in the database names a [`Sign`], and the next pulse brings its mark: one number that is cheap to find.
+//! A task that waits for a change in the database names a [`Watched`], and the next pulse brings its mark: one number that is cheap to find.
 //! Only if that shows something does the task run its own statements. A sign that nobody waits for is not evaluated. Each pulse also reads
 //! the leases, and serves as the ping.
 //!
 //! Nothing is decided by a pulse. Invariant: if one fails or is late, the tasks get no answer and read for themselves.
 
-pub(crate) mod sign;
+pub(crate) mod watched;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,18 +19,18 @@ use rookery_protocol::NodeLife;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 
-use self::sign::{Pulse, Sign, Waiter};
+use self::watched::{Polled, Waiter, Watched};
 use super::leases::row::lease_row;
 use super::sql::{Arg, Sql, args};
 use super::{Store, StoreError};
 
 /// The time between two pulses. It is a little less than the second after which a ping is due.
-pub const PULSE_EVERY: Duration = beat::BEAT;
+pub const POLL_EVERY: Duration = beat::BEAT;
 
 /// How long the tasks wait for a pulse that is due.
 const LATE_AFTER: Duration = Duration::from_millis(600);
 
-macro_rules! sign {
+macro_rules! watched {
     ($bit:literal, $column:literal, $($mark:expr),+) => {
         concat!(", cast(case when ($3 & ", $bit, ") <> 0 then (", $($mark),+, ") end as bigint) as ", $column)
     };
@@ -40,19 +40,19 @@ macro_rules! sign {
 ///
 /// PostgreSQL locks the tables in the order of the text. A table comes before the one that its foreign key refers to, which is the order
 /// of `alter table`: otherwise a `pg_restore --clean` under running nodes can deadlock with their pulses.
-macro_rules! pulse {
+macro_rules! change_poll {
     ($unkeyed:literal, $zones:literal) => {
         concat!(
             "select c.now_ms, l.name as lease, l.holder, l.holder_generation, l.epoch, l.until - c.now_ms as left_ms,
                  cast(0 as bigint) as no_mark",
-            sign!(
+            watched!(
                 16,
                 "schedules",
                 "(select coalesce(sum(done_until + 1), 0) from schedules) + (select sum(published_at + 1) from module_heads)"
             ),
-            sign!(8192, "parked", "select 1 from parked order by match_id limit 1"),
-            sign!(32768, "alarm", "select 1 + min(wake_at) from sleepers where wake_at is not null"),
-            sign!(
+            watched!(8192, "parked", "select 1 from parked order by match_id limit 1"),
+            watched!(32768, "alarm", "select 1 + min(wake_at) from sleepers where wake_at is not null"),
+            watched!(
                 256,
                 "players",
                 "coalesce((select 1 from erased_players where due_at <= (select now_ms from clock) order by due_at limit 1),
@@ -61,13 +61,13 @@ macro_rules! pulse {
                 $unkeyed,
                 " order by id limit 1))"
             ),
-            sign!(
+            watched!(
                 1,
                 "starting",
                 "select count(*) from matches
                  where owner = $1 and owner_generation = $2 and status = 'starting' and ended_at is null"
             ),
-            sign!(
+            watched!(
                 2,
                 "access",
                 "select max(at) from (select max(revoked_at) as at from revocations
@@ -75,20 +75,20 @@ macro_rules! pulse {
                      union all select max(at) from password_events where event <> 'code_issued'
                      union all select max(erased_at) from erased_players where cause <> 'expiry') as changes"
             ),
-            sign!(2048, "renames", "select max(renamed_at) from players where renamed_at is not null"),
-            sign!(4096, "acme", "select sum(revision + 1) from acme_state"),
-            sign!(4, "operators", "select sum(created_at + 1) from operator_tokens"),
-            sign!(8, "publications", "select sum(published_at + 1) from module_heads"),
-            sign!(
+            watched!(2048, "renames", "select max(renamed_at) from players where renamed_at is not null"),
+            watched!(4096, "acme", "select sum(revision + 1) from acme_state"),
+            watched!(4, "operators", "select sum(created_at + 1) from operator_tokens"),
+            watched!(8, "publications", "select sum(published_at + 1) from module_heads"),
+            watched!(
                 65536,
                 "owned_zones",
                 "select sum(2 * epoch + case status when 'running' then 1 else 0 end) from matches
                  where kind = 'zone' and ended_at is null and owner_generation > 0"
             ),
-            sign!(131072, "mods", "select mark from mod_state"),
-            sign!(16384, "releases", "select mark from release_state"),
-            sign!(32, "content", "select last from content_state"),
-            sign!(
+            watched!(131072, "mods", "select mark from mod_state"),
+            watched!(16384, "releases", "select mark from release_state"),
+            watched!(32, "content", "select last from content_state"),
+            watched!(
                 64,
                 "jobs",
                 "with recursive lanes (lane) as (
@@ -99,19 +99,19 @@ macro_rules! pulse {
                  select 1 + min((select j.run_at from jobs j where j.failed_at is null and j.lane = lanes.lane
                                  order by j.run_at limit 1)) from lanes"
             ),
-            sign!(
+            watched!(
                 128,
                 "tickets",
                 "select 1 from tickets where state in ('waiting', 'matched') order by queue, player limit 1"
             ),
-            sign!(
+            watched!(
                 512,
                 "zones",
                 "select sum(2 * m.epoch + case m.status when 'running' then 1 else 0 end) from ",
                 $zones,
                 " join matches m on m.name = r.value and m.ended_at is null where m.kind = 'zone'"
             ),
-            sign!(
+            watched!(
                 1024,
                 "running",
                 "select count(*) from matches
@@ -122,9 +122,9 @@ macro_rules! pulse {
     };
 }
 
-const PULSE: Sql = Sql {
-    sqlite: pulse!("name glob '*[^ -~]*' and keyed_name is not name", "json_each($4) as r"),
-    postgres: pulse!(
+const CHANGE_POLL: Sql = Sql {
+    sqlite: change_poll!("name glob '*[^ -~]*' and keyed_name is not name", "json_each($4) as r"),
+    postgres: change_poll!(
         "name !~ '^[ -~]*$' and keyed_name is distinct from name",
         "jsonb_array_elements_text($4::jsonb) as r (value)"
     ),
@@ -133,15 +133,15 @@ const PULSE: Sql = Sql {
 #[boxed]
 impl Store {
     /// Runs the pulse of this node, and never returns.
-    pub async fn keep_pulse(self, local: NodeLife) {
+    pub async fn run_change_poll(self, local: NodeLife) {
         loop {
             let next = beat::next();
             let due = self.inner.waiters.take_due(Instant::now()).into_iter();
-            let (signs, answers): (Vec<_>, Vec<_>) = due.map(|waiter| (waiter.sign, waiter.answer)).unzip();
-            match self.read_signs(&local, &signs).await {
-                Ok(pulses) => {
-                    for (answer, pulse) in answers.into_iter().zip(pulses) {
-                        let _ = answer.send(pulse);
+            let (watched_list, answers): (Vec<_>, Vec<_>) = due.map(|waiter| (waiter.watched, waiter.answer)).unzip();
+            match self.read_watched(&local, &watched_list).await {
+                Ok(polls) => {
+                    for (answer, change_poll) in answers.into_iter().zip(polls) {
+                        let _ = answer.send(change_poll);
                     }
                 }
                 // The ping that follows decides whether this is an outage.
@@ -152,16 +152,18 @@ impl Store {
     }
 
     /// Takes one pulse, and returns what it shows for each of these signs.
-    pub async fn read_signs(&self, local: &NodeLife, signs: &[Sign]) -> Result<Vec<Pulse>, StoreError> {
-        let wanted = signs.iter().fold(0, |wanted, sign| wanted | sign.place().0);
-        let zones = signs.iter().find_map(|sign| match sign {
-            Sign::Zones(names) => Some(&names[..]),
+    pub async fn read_watched(&self, local: &NodeLife, watched_list: &[Watched]) -> Result<Vec<Polled>, StoreError> {
+        let wanted = watched_list
+            .iter()
+            .fold(0, |wanted, watched| wanted | watched.place().0);
+        let zones = watched_list.iter().find_map(|watched| match watched {
+            Watched::Zones(names) => Some(&names[..]),
             _ => None,
         });
         let zones = Arg::list(zones.unwrap_or_default());
         let args = args![local.name.as_str(), local.generation, wanted, zones];
         let asked_ms = boot_ms();
-        let rows = self.read("pulse", &PULSE, args).await?;
+        let rows = self.read("pulse", &CHANGE_POLL, args).await?;
         let first = rows.first().ok_or(StoreError::Damaged { column: "now_ms" })?;
         self.inner.clock.read(asked_ms, first)?;
         self.inner.health.note_answer();
@@ -172,41 +174,44 @@ impl Store {
             }
         }
         let (now_ms, leases) = (first.unsigned("now_ms")?, Arc::new(leases));
-        let pulse = |sign: &Sign| {
-            Ok(Pulse {
+        let change_poll = |watched: &Watched| {
+            Ok(Polled {
                 asked_ms,
                 now_ms,
-                mark: first.unsigned_opt(sign.place().1)?.unwrap_or(0),
+                mark: first.unsigned_opt(watched.place().1)?.unwrap_or(0),
                 leases: Arc::clone(&leases),
             })
         };
-        signs.iter().map(pulse).collect()
+        watched_list.iter().map(change_poll).collect()
     }
 
     /// Waits for the last pulse that begins `within` this time. None if it fails or is late: then the caller reads for itself.
-    pub async fn pulse(&self, sign: Sign, within: Duration) -> Option<Pulse> {
-        let (pause, (answer, answered)) = (within.saturating_sub(PULSE_EVERY), oneshot::channel());
+    pub async fn change_poll(&self, watched: Watched, within: Duration) -> Option<Polled> {
+        let (pause, (answer, answered)) = (within.saturating_sub(POLL_EVERY), oneshot::channel());
         let from = Instant::now() + pause;
-        if !self.inner.waiters.add(Waiter { sign, from, answer }) {
+        if !self.inner.waiters.add(Waiter { watched, from, answer }) {
             sleep(within).await;
             return None;
         }
         // Behind a pooler it takes four round trips, and the one before may still be under way.
-        timeout(pause + PULSE_EVERY + LATE_AFTER + self.distance() * 8, answered)
+        timeout(pause + POLL_EVERY + LATE_AFTER + self.distance() * 8, answered)
             .await
             .ok()?
             .ok()
     }
 
     /// Looks at a sign this often. Returns when a pulse shows news, or is missing.
-    pub async fn until_sign(&self, sign: Sign, every: Duration, is_news: impl Fn(&Pulse) -> bool) {
-        while (self.pulse(sign.clone(), every).await).is_some_and(|pulse| !is_news(&pulse)) {}
+    pub async fn until_watched(&self, watched: Watched, every: Duration, is_news: impl Fn(&Polled) -> bool) {
+        while (self.change_poll(watched.clone(), every).await).is_some_and(|change_poll| !is_news(&change_poll)) {}
     }
 
     /// Looks at a sign this often. Returns when its mark is not `seen` or is unknown, and sets `seen` to it.
-    pub async fn until_changed(&self, sign: Sign, every: Duration, seen: &mut Option<u64>) {
+    pub async fn until_changed(&self, watched: Watched, every: Duration, seen: &mut Option<u64>) {
         loop {
-            let mark = self.pulse(sign.clone(), every).await.map(|pulse| pulse.mark);
+            let mark = self
+                .change_poll(watched.clone(), every)
+                .await
+                .map(|change_poll| change_poll.mark);
             if std::mem::replace(seen, mark) != mark || mark.is_none() {
                 return;
             }

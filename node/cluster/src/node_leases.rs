@@ -1,13 +1,13 @@
 //! Reads the roll of nodes in the store, as the witness beside gossip: one node's view of the mesh proves nothing. Each node reads it about
 //! once a second while anything is amiss. Otherwise they take turns, so that the rows that a node reads do not grow with the cluster.
 //!
-//! This is the driver. `concern` decides whether anything is amiss, `solitude` whether this node is cut off, `rookery_ownership::quorum`
+//! This is the driver. `concern` decides whether anything is amiss, `isolation` whether this node is cut off, `rookery_ownership::quorum`
 //! when it gives another one up, `regions` which silent nodes may only be cut off, and `silent` which matches wait for nodes that are gone.
 
 mod concern;
+mod isolation;
 mod regions;
 mod silent;
-mod solitude;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,15 +21,15 @@ use rookery_config::Timing;
 use rookery_gossip::MemberState;
 use rookery_ownership::quorum::Witness;
 use rookery_protocol::{NodeLife, NodeName};
-use rookery_store::RollRow;
+use rookery_store::NodeLeaseRow;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use self::concern::{Concern, Heard, Registered};
+pub use self::isolation::Standing;
+use self::isolation::{Isolation, Sighting};
 use self::regions::{Regions, Resident};
 pub use self::silent::{Silent, SilentNode};
-pub use self::solitude::Standing;
-use self::solitude::{Sighting, Solitude};
-use crate::facts::{ROLL, ROLL_FINE, ROLL_OVERDUE, Release};
+use crate::facts::{LEASES_FINE, LEASES_OVERDUE, NODE_LEASES, Release};
 use crate::member::{LocalMember, life_of, may_answer};
 use crate::turns::Turns;
 
@@ -53,7 +53,7 @@ const WITNESSES_MAX: usize = 9;
 pub(super) struct Roll(Mutex<State>);
 
 struct State {
-    rows: Arc<Vec<RollRow>>,
+    rows: Arc<Vec<NodeLeaseRow>>,
     read_ms: u64,
     /// The last attempt to read the roll has succeeded.
     is_read: bool,
@@ -61,7 +61,7 @@ struct State {
     vacant: BTreeSet<NodeLife>,
     departures: u64,
     regions: Regions,
-    solitude: Solitude,
+    isolation: Isolation,
     witness: Witness<NodeLife>,
 }
 
@@ -75,7 +75,7 @@ impl Roll {
             vacant: BTreeSet::new(),
             departures: 0,
             regions: Regions::default(),
-            solitude: Solitude::default(),
+            isolation: Isolation::default(),
             witness,
         }))
     }
@@ -86,7 +86,7 @@ impl LocalMember {
     pub fn standing(&self) -> Standing {
         match self.hears(may_answer) {
             true => Standing::Connected,
-            false => self.roll.0.lock().solitude.standing(),
+            false => self.node_leases.0.lock().isolation.standing(),
         }
     }
 
@@ -117,7 +117,7 @@ impl LocalMember {
 
     /// How many readings have lacked a life that the one before had. It has stopped in order, started again, or was forgotten.
     pub fn departures(&self) -> u64 {
-        self.roll.0.lock().departures
+        self.node_leases.0.lock().departures
     }
 
     /// Whether a ready member is of the previous release. It remains for programs that call it.
@@ -129,10 +129,10 @@ impl LocalMember {
     fn concern(&self) -> Concern {
         let members = self.context.cluster().members().borrow().clone();
         let heard = members.iter().filter_map(|member| {
-            let (state, roll) = (member.state, member.facts.get(ROLL).map(String::as_str));
-            Some((life_of(&member.peer)?, Heard { state, roll }))
+            let (state, node_leases) = (member.state, member.facts.get(NODE_LEASES).map(String::as_str));
+            Some((life_of(&member.peer)?, Heard { state, node_leases }))
         });
-        let state = self.roll.0.lock();
+        let state = self.node_leases.0.lock();
         let rows = state.rows.iter().map(|row| (&row.life, self.registered(&state, row)));
         match state.is_read {
             true => concern::of(&rows.collect(), &heard.collect()),
@@ -140,7 +140,7 @@ impl LocalMember {
         }
     }
 
-    fn registered(&self, state: &State, row: &RollRow) -> Registered {
+    fn registered(&self, state: &State, row: &NodeLeaseRow) -> Registered {
         let timing = self.context.config().timing();
         Registered {
             is_overdue: row.silent_ms >= timing.overdue_after_ms(),
@@ -150,15 +150,15 @@ impl LocalMember {
     }
 
     /// Says in gossip whether the others should read the roll, too.
-    fn state_roll(&self, is_read: bool) {
+    fn state_node_leases(&self, is_read: bool) {
         let is_fine = {
-            let mut state = self.roll.0.lock();
+            let mut state = self.node_leases.0.lock();
             state.is_read = is_read;
             let mut rows = state.rows.iter().map(|row| self.registered(&state, row));
             is_read && rows.all(|row| !row.is_overdue || row.is_vacant)
         };
-        let fact = if is_fine { ROLL_FINE } else { ROLL_OVERDUE };
-        if let Err(error) = self.context.cluster().set_fact(ROLL, fact) {
+        let fact = if is_fine { LEASES_FINE } else { LEASES_OVERDUE };
+        if let Err(error) = self.context.cluster().set_fact(NODE_LEASES, fact) {
             tracing::debug!(%error, "what the roll shows cannot be stated");
         }
     }
@@ -166,7 +166,7 @@ impl LocalMember {
     /// Whether a life that this node does not hear has stopped renewing its row, unless it has renewed it since the last reading. Only a
     /// statement can say for sure.
     pub fn may_have_stopped(&self, life: &NodeLife) -> bool {
-        let state = self.roll.0.lock();
+        let state = self.node_leases.0.lock();
         let row = state.rows.iter().find(|row| row.life == *life);
         let stopped_ms = self.context.config().timing().stopped_after_ms();
         row.is_none_or(|row| row.silent_ms + boot_ms().saturating_sub(state.read_ms) >= stopped_ms)
@@ -175,7 +175,7 @@ impl LocalMember {
     /// The lives whose matches must not be marked as lost now, because their region may be cut off.
     pub fn spared(&self) -> Vec<NodeLife> {
         let steady_ms = self.context.store().steady_for_ms();
-        self.roll
+        self.node_leases
             .0
             .lock()
             .regions
@@ -184,9 +184,9 @@ impl LocalMember {
 
     /// The witnesses that this node names with its next renewal: itself, and living nodes from all over the roll.
     pub fn choose_witnesses(&self) -> Vec<NodeName> {
-        let (rows, me) = (Arc::clone(&self.roll.0.lock().rows), self.context.local());
+        let (rows, me) = (Arc::clone(&self.node_leases.0.lock().rows), self.context.local());
         let stopped_ms = self.context.config().timing().stopped_after_ms();
-        let is_able = |row: &&RollRow| {
+        let is_able = |row: &&NodeLeaseRow| {
             let is_draining = self
                 .find(&row.life.name)
                 .is_some_and(|member| member.state == MemberState::Draining);
@@ -203,11 +203,11 @@ impl LocalMember {
 
     /// Whether this node vouches for one that cannot renew its lease.
     pub fn vouch(&self, life: &NodeLife, renewal: u64) -> bool {
-        self.roll.0.lock().witness.vouch(boot_ms(), life, renewal)
+        self.node_leases.0.lock().witness.vouch(boot_ms(), life, renewal)
     }
 
     /// Reads the roll until the node stops.
-    pub async fn call_roll(self: Arc<Self>) {
+    pub async fn watch_node_leases(self: Arc<Self>) {
         let mut members = self.context.cluster().members();
         let (mut stood, mut counted_ms, mut changes) = (Standing::Connected, 0, self.changes());
         let mut was_cut_off = false;
@@ -216,16 +216,16 @@ impl LocalMember {
         let mut turns = Turns::new(turn_every);
         loop {
             let was_alone = !self.hears(may_answer);
-            let rows = self.context.store().roll().await.ok().map(Arc::new);
+            let rows = self.context.store().node_leases().await.ok().map(Arc::new);
             if let Some(rows) = &rows {
-                let has_departed = self.take_roll(was_alone, rows);
+                let has_departed = self.take_node_leases(was_alone, rows);
                 self.give_up_silent(rows).await;
                 if has_departed || boot_ms() >= counted_ms + COUNT_EVERY_MS {
                     counted_ms = boot_ms();
                     self.count_silent(rows).await;
                 }
             }
-            self.state_roll(rows.is_some());
+            self.state_node_leases(rows.is_some());
             let standing = self.standing();
             if std::mem::replace(&mut stood, standing) != standing {
                 self.changed.send_replace(());
@@ -266,15 +266,15 @@ impl LocalMember {
             };
             let _ = timeout_at(read_at + pause, wait).await;
             if self.hears(may_answer) {
-                self.roll.0.lock().solitude = Solitude::default();
+                self.node_leases.0.lock().isolation = Isolation::default();
             }
         }
     }
 
     /// `was_alone`: this node heard nobody when it requested the rows. Returns whether a life has left the roll.
-    fn take_roll(&self, was_alone: bool, rows: &Arc<Vec<RollRow>>) -> bool {
+    fn take_node_leases(&self, was_alone: bool, rows: &Arc<Vec<NodeLeaseRow>>) -> bool {
         let (now_ms, me, steady_ms) = (boot_ms(), self.context.local(), self.context.store().steady_for_ms());
-        let mut state = self.roll.0.lock();
+        let mut state = self.node_leases.0.lock();
         let lives: BTreeSet<&NodeLife> = rows.iter().map(|row| &row.life).collect();
         let has_departed = state.rows.iter().any(|row| !lives.contains(&row.life));
         state.departures += u64::from(has_departed);
@@ -295,26 +295,26 @@ impl LocalMember {
             others.map(|row| (row.life.clone(), row.renewal, row.votes.contains(&me.name))),
         );
         if was_alone {
-            let sighting = |row: &RollRow| Sighting {
+            let sighting = |row: &NodeLeaseRow| Sighting {
                 life: row.life.clone(),
                 stamp: row.stamp,
                 silent_ms: row.silent_ms.min(steady_ms),
                 hears: row.report.as_ref().is_none_or(|report| report.hears),
             };
             let rows: Vec<Sighting> = rows.iter().map(sighting).collect();
-            state.solitude.read(now_ms, me, &self.context.config().timing(), &rows);
+            state.isolation.read(now_ms, me, &self.context.config().timing(), &rows);
         }
         has_departed
     }
 
-    async fn give_up_silent(&self, rows: &[RollRow]) {
+    async fn give_up_silent(&self, rows: &[NodeLeaseRow]) {
         let (store, me) = (self.context.store(), &self.context.local().name);
         // After an outage of the store, those who live renew first.
         if store.steady_for_ms() < self.context.config().timing().stopped_after_ms() {
             return;
         }
-        for RollRow { life, .. } in rows.iter().filter(|row| row.awaits_vote_of(me)) {
-            let renewal = self.roll.0.lock().witness.give_up(boot_ms(), life);
+        for NodeLeaseRow { life, .. } in rows.iter().filter(|row| row.awaits_vote_of(me)) {
+            let renewal = self.node_leases.0.lock().witness.give_up(boot_ms(), life);
             if let Some(renewal) = renewal
                 && let Ok(true) = store.give_up_node(life, renewal, me).await
             {
@@ -323,13 +323,13 @@ impl LocalMember {
         }
     }
 
-    async fn count_silent(&self, rows: &[RollRow]) {
+    async fn count_silent(&self, rows: &[NodeLeaseRow]) {
         let stopped = rows.iter().filter(|row| self.is_silent(row));
         let stopped: BTreeSet<&NodeLife> = stopped.map(|row| &row.life).collect();
         if let Ok(silent) = self.silent_among(rows).await {
-            let is_named = |row: &RollRow| silent.nodes.iter().any(|node| node.life == row.life);
+            let is_named = |row: &NodeLeaseRow| silent.nodes.iter().any(|node| node.life == row.life);
             let vacant = rows.iter().filter(|row| stopped.contains(&row.life) && !is_named(row));
-            self.roll.0.lock().vacant = vacant.map(|row| row.life.clone()).collect();
+            self.node_leases.0.lock().vacant = vacant.map(|row| row.life.clone()).collect();
             let metrics = self.context.metrics();
             metrics.nodes_silent.set(silent.nodes.len() as i64);
             metrics

@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_protocol::NodeName;
-use rookery_protocol::peer::lineage::Primary;
+use rookery_protocol::peer::failover::Primary;
 use rookery_store::outranks;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use rookery_gossip::MemberState;
 use rookery_protocol::NodeLife;
 
-use crate::facts::ROLL_OVERDUE;
+use crate::facts::LEASES_OVERDUE;
 use crate::member::may_answer;
 
 /// How closely a node has to watch the store, from the least to the most.
@@ -36,8 +36,8 @@ pub(super) struct Registered {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Heard<'a> {
     pub(super) state: MemberState,
-    /// Its fact [`ROLL`](crate::facts::ROLL).
-    pub(super) roll: Option<&'a str>,
+    /// Its fact [`NODE_LEASES`](crate::facts::NODE_LEASES).
+    pub(super) node_leases: Option<&'a str>,
 }
 
 pub(super) fn of(rows: &BTreeMap<&NodeLife, Registered>, members: &BTreeMap<NodeLife, Heard<'_>>) -> Concern {
@@ -49,9 +49,9 @@ pub(super) fn of(rows: &BTreeMap<&NodeLife, Registered>, members: &BTreeMap<Node
             false => Concern::Failing,
         }
     };
-    let of_member = |(life, member): (&NodeLife, &Heard<'_>)| match member.roll {
+    let of_member = |(life, member): (&NodeLife, &Heard<'_>)| match member.node_leases {
         _ if !may_answer(member.state) => Concern::None,
-        Some(ROLL_OVERDUE) => Concern::Failing,
+        Some(LEASES_OVERDUE) => Concern::Failing,
         Some(_) if rows.get(life).is_some_and(|row| row.has_report) => Concern::None,
         Some(_) | None => Concern::Unknown,
     };
@@ -64,7 +64,7 @@ mod tests {
     use MemberState::{Dead, Draining, Joining, Leaving, Ready, Suspect};
 
     use super::*;
-    use crate::facts::ROLL_FINE;
+    use crate::facts::LEASES_FINE;
 
     #[test]
     fn the_roll_is_watched_unless_it_agrees_with_gossip_that_all_are_well() {
@@ -77,14 +77,14 @@ mod tests {
         };
         let (well, new) = (row(false, true, false), row(false, false, false));
         let (overdue, vacant) = (row(true, true, false), row(true, true, true));
-        let heard = |state| Some((state, Some(ROLL_FINE)));
+        let heard = |state| Some((state, Some(LEASES_FINE)));
         let cases = [
             (well, heard(Ready), Concern::None),
             (well, heard(Joining), Concern::None),
             (vacant, heard(Dead), Concern::None),
             (vacant, None, Concern::None),
             (None, heard(Leaving), Concern::None),
-            (None, Some((Dead, Some(ROLL_OVERDUE))), Concern::None),
+            (None, Some((Dead, Some(LEASES_OVERDUE))), Concern::None),
             (None, heard(Joining), Concern::Unknown),
             (new, heard(Ready), Concern::Unknown),
             (well, Some((Ready, None)), Concern::Unknown),
@@ -96,7 +96,7 @@ mod tests {
             (overdue, heard(Ready), Concern::Failing),
             (overdue, heard(Dead), Concern::Failing),
             (vacant, heard(Ready), Concern::Failing),
-            (well, Some((Ready, Some(ROLL_OVERDUE))), Concern::Failing),
+            (well, Some((Ready, Some(LEASES_OVERDUE))), Concern::Failing),
         ];
         let life = NodeLife {
             name: "b".parse().unwrap(),
@@ -104,7 +104,7 @@ mod tests {
         };
         for (row, member, expected) in cases {
             let rows = row.map(|row| (&life, row)).into_iter().collect();
-            let members = member.map(|(state, roll)| (life.clone(), Heard { state, roll }));
+            let members = member.map(|(state, node_leases)| (life.clone(), Heard { state, node_leases }));
             assert_eq!(
                 of(&rows, &members.into_iter().collect()),
                 expected,

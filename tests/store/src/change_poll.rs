@@ -18,10 +18,10 @@ async fn run(store: &Store, statement: &'static str) {
 }
 
 async fn each_change_moves_its_own_sign_and_no_other(place: &Place) {
-    use Sign::*;
+    use Watched::*;
     let (store, me) = (place.open().await, node("a", 1));
     let zones = Zones(vec!["w/a".into()]);
-    let signs = [
+    let watched_list = [
         Starting,
         Running,
         Access,
@@ -35,15 +35,15 @@ async fn each_change_moves_its_own_sign_and_no_other(place: &Place) {
         zones.clone(),
     ];
     let read = async || {
-        let pulses = store.read_signs(&me, &signs).await.unwrap();
-        pulses.iter().map(|pulse| pulse.mark).collect::<Vec<_>>()
+        let polls = store.read_watched(&me, &watched_list).await.unwrap();
+        polls.iter().map(|change_poll| change_poll.mark).collect::<Vec<_>>()
     };
     let mut marks = read().await;
     assert_eq!(marks, [0; 11]);
     let mut moved = async || {
         let before = std::mem::replace(&mut marks, read().await);
-        let moved = (0..signs.len()).filter(|index| before[*index] != marks[*index]);
-        moved.map(|index| signs[index].clone()).collect::<Vec<_>>()
+        let moved = (0..watched_list.len()).filter(|index| before[*index] != marks[*index]);
+        moved.map(|index| watched_list[index].clone()).collect::<Vec<_>>()
     };
     let zone = NewMatch {
         kind: MatchKind::Zone,
@@ -53,7 +53,7 @@ async fn each_change_moves_its_own_sign_and_no_other(place: &Place) {
     assert_eq!(moved().await, [Starting, zones.clone()]);
     store.set_running(id, 1, &me).await.unwrap();
     assert_eq!(moved().await, [Starting, Running, zones.clone()]);
-    let changes: [(&str, &[Sign]); 17] = [
+    let changes: [(&str, &[Watched]); 17] = [
         ("insert into revocations values ('f', 5)", &[Access]),
         ("insert into sanctions (player, kind, reason, author, at, until, changed_at) values ('p', 'ban', '', '', 1, null, 6)", &[Access]),
         ("insert into erased_players values ('p', 'player', 7, null, 7)", &[Access, Players]),
@@ -93,9 +93,9 @@ async fn each_change_moves_its_own_sign_and_no_other(place: &Place) {
         run(&store, change).await;
         assert_eq!(moved().await, expected, "{change}");
     }
-    let pulses = store.read_signs(&me, &[Operators, zones]).await.unwrap();
-    assert_eq!(pulses[0].mark, store.list_operators().await.unwrap()[0].mark());
-    assert_eq!(pulses[1].mark, store.zones(&["w/a"]).await.unwrap()[0].mark());
+    let polls = store.read_watched(&me, &[Operators, zones]).await.unwrap();
+    assert_eq!(polls[0].mark, store.list_operators().await.unwrap()[0].mark());
+    assert_eq!(polls[1].mark, store.zones(&["w/a"]).await.unwrap()[0].mark());
 }
 
 async fn only_leases_that_a_life_holds_are_renewed(place: &Place) {
@@ -114,7 +114,7 @@ async fn only_leases_that_a_life_holds_are_renewed(place: &Place) {
     let renewed = store.renew_leases(&names, &me, 600_000).await.unwrap();
     assert_eq!(renewed.keys().collect::<Vec<_>>(), ["held"]);
     assert!(renewed["held"].is_held_by(&me) && renewed["held"].epoch == 1);
-    let leases = &store.read_signs(&me, &[Sign::Leases]).await.unwrap()[0].leases;
+    let leases = &store.read_watched(&me, &[Watched::Leases]).await.unwrap()[0].leases;
     assert!(leases["held"].left_ms > 60_000 && leases["others"].left_ms <= 60_000);
     assert_eq!((&leases["over"].holder, leases.len()), (&None, 4));
 }
@@ -147,8 +147,8 @@ async fn a_pulse_never_deadlocks_with_the_dropping_of_a_foreign_key() {
         let lock = sqlx::raw_sql(AssertSqlSafe(format!("begin; lock {table}")));
         lock.execute(&mut restore).await.unwrap();
         let store = store.clone();
-        let pulse = tokio::spawn(async move { store.read_signs(&node("a", 1), &[Sign::Leases]).await });
-        while !pulse.is_finished() {
+        let change_poll = tokio::spawn(async move { store.read_watched(&node("a", 1), &[Watched::Leases]).await });
+        while !change_poll.is_finished() {
             let waits = "select exists (select from pg_locks where not granted and pg_backend_pid() = any(pg_blocking_pids(pid)))";
             if sqlx::query_scalar(waits).fetch_one(&mut restore).await.unwrap() {
                 held_up += 1;
@@ -158,7 +158,7 @@ async fn a_pulse_never_deadlocks_with_the_dropping_of_a_foreign_key() {
         let lock = sqlx::raw_sql(AssertSqlSafe(format!("lock {referred} nowait; rollback")));
         let locked = lock.execute(&mut restore).await;
         assert!(locked.is_ok(), "the pulse holds {referred} and waits for {table}");
-        pulse.await.unwrap().unwrap();
+        change_poll.await.unwrap().unwrap();
     }
     assert!(held_up > 0);
 }

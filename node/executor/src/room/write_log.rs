@@ -20,7 +20,7 @@ use rookery_store::op;
 use self::journal::Journal;
 pub(super) use self::places::{Claimed, Places, Waiter, waits_for_writes};
 use super::config::RoomConfig;
-use super::effect::{LedgerWrite, MatchEnd, RoomEffect};
+use super::effect::{LogWrite, MatchEnd, RoomEffect};
 use super::mail::receipt_for;
 
 /// The pauses before a write is repeated. The first failure is often only a change of the epoch.
@@ -32,7 +32,7 @@ const HELD_MAX: usize = 1_024;
 
 #[derive(Debug)]
 struct UnderWay {
-    write: Arc<LedgerWrite>,
+    write: Arc<LogWrite>,
     since_ms: u64,
     failures: u32,
     retry_at_ms: Option<u64>,
@@ -40,7 +40,7 @@ struct UnderWay {
 
 /// The part of a room that only a zone has.
 #[derive(Debug, Default)]
-pub(super) struct Ledger {
+pub(super) struct WriteLog {
     pub(super) places: Places,
     journal: Journal,
     under_way: Option<UnderWay>,
@@ -57,7 +57,7 @@ pub(super) struct Ledger {
     is_closed: bool,
 }
 
-impl Ledger {
+impl WriteLog {
     /// How many writes the store has.
     fn confirmed(&self) -> u64 {
         self.begun - u64::from(self.under_way.is_some())
@@ -127,7 +127,7 @@ impl Ledger {
         }
     }
 
-    /// When [`Ledger::take_write`] has something, unless an event comes before.
+    /// When [`WriteLog::take_write`] has something, unless an event comes before.
     pub(super) fn due_ms(&self, game: &Match, config: &RoomConfig) -> Option<u64> {
         if self.is_closed {
             return None;
@@ -153,7 +153,7 @@ impl Ledger {
         config: &RoomConfig,
         end: Option<&MatchEnd>,
         seats_held_until_ms: Option<u64>,
-    ) -> Option<Arc<LedgerWrite>> {
+    ) -> Option<Arc<LogWrite>> {
         self.due_ms(game, config).filter(|due_ms| *due_ms <= now_ms)?;
         if let Some(under_way) = &mut self.under_way {
             under_way.retry_at_ms = None;
@@ -166,7 +166,7 @@ impl Ledger {
             let receipt = |sender| receipt_for(part, sender, true, config.epoch);
             part.senders().map(receipt).collect()
         });
-        let write = Arc::new(LedgerWrite {
+        let write = Arc::new(LogWrite {
             world: config.kin.world.clone().unwrap_or_default(),
             journal,
             places: self.places.cut(part),

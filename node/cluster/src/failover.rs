@@ -1,4 +1,4 @@
-//! Keeps all nodes on one PostgreSQL primary, and mends what a failover has lost. This is the driver of `lineage/choice.rs`.
+//! Keeps all nodes on one PostgreSQL primary, and mends what a failover has lost. This is the driver of `failover/choice.rs`.
 //!
 //! When a node reaches another server, its statements wait at the store's gate. It asks the other nodes for their counters, and compares
 //! all with the database. If nothing is missing, it goes on. Otherwise it asks which primaries they reach, records the loss, writes the
@@ -20,7 +20,7 @@ use rookery_base::beat;
 use rookery_base::clock::boot_ms;
 use rookery_boxed::boxed;
 use rookery_gossip::Member;
-use rookery_protocol::peer::lineage::Position;
+use rookery_protocol::peer::failover::Position;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 use rookery_protocol::{MatchId, NodeLife};
 use rookery_store::{Gate, Passage, Sight, StoreError, outranks};
@@ -68,7 +68,7 @@ pub type Has = Box<dyn Fn(MatchId) -> bool + Send + Sync>;
 /// Whether a life has started while this node could not write, and is not known to use its database.
 pub type IsUnproven = Box<dyn Fn(&NodeLife) -> bool + Send + Sync>;
 
-pub struct Lineage {
+pub struct Failover {
     context: Arc<NodeContext>,
     peers: Peers,
     has: Has,
@@ -79,7 +79,7 @@ pub struct Lineage {
 }
 
 #[boxed]
-impl Lineage {
+impl Failover {
     pub fn new(context: Arc<NodeContext>, peers: Peers, has: Has) -> Arc<Self> {
         // Losses from before this life are none of its concern.
         let before = context.store().losses_within(Duration::from_secs(u32::MAX.into()));

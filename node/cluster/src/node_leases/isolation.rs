@@ -41,14 +41,14 @@ pub(super) struct Sighting {
 
 /// The state of one node since it last heard another.
 #[derive(Debug)]
-pub(super) struct Solitude {
+pub(super) struct Isolation {
     standing: Standing,
     /// The first stamp that was read of each life.
     first: BTreeMap<NodeLife, u64>,
     reported_since_ms: Option<u64>,
 }
 
-impl Default for Solitude {
+impl Default for Isolation {
     fn default() -> Self {
         Self {
             standing: Standing::Undecided,
@@ -58,7 +58,7 @@ impl Default for Solitude {
     }
 }
 
-impl Solitude {
+impl Isolation {
     pub(super) fn standing(&self) -> Standing {
         self.standing
     }
@@ -122,7 +122,7 @@ mod tests {
             hears: true,
         };
         let mut rows: Vec<Sighting> = (0..fates.len()).map(sighting).collect();
-        let mut nodes: Vec<Solitude> = fates.iter().map(|_| Solitude::default()).collect();
+        let mut nodes: Vec<Isolation> = fates.iter().map(|_| Isolation::default()).collect();
         for now_ms in (0..60_000).step_by(100) {
             for (index, fate) in fates.iter().enumerate() {
                 if now_ms < fate.dies_ms && (now_ms + fate.phase_ms).is_multiple_of(2_500) {
@@ -141,7 +141,7 @@ mod tests {
                 "at {now_ms}"
             );
         }
-        nodes.iter().map(Solitude::standing).collect()
+        nodes.iter().map(Isolation::standing).collect()
     }
 
     fn fate(alone_ms: u64, dies_ms: u64) -> Fate {

@@ -20,7 +20,7 @@ const MODULES_MAX: usize = 1_000;
 const EXAMPLE_BYTES_MAX: usize = 1_000;
 
 #[derive(Debug, Default)]
-pub(super) struct Ledger {
+pub(super) struct TroubleCounts {
     by_match: BTreeMap<MatchId, Vec<Trouble>>,
     by_module: BTreeMap<String, Sums>,
     last_us: u64,
@@ -34,7 +34,7 @@ struct Sums {
     last_us: u64,
 }
 
-impl Ledger {
+impl TroubleCounts {
     /// Returns the match's entry, and whether its count has gained a digit. A visitor's example is not kept: no erasure would reach it here.
     pub(super) fn count(
         &mut self,
@@ -146,7 +146,7 @@ mod tests {
 
     #[test]
     fn the_module_whose_trouble_is_oldest_makes_room_for_a_new_one() {
-        let (mut ledger, id) = (Ledger::default(), MatchId::from_u128(1));
+        let (mut trouble_counts, id) = (TroubleCounts::default(), MatchId::from_u128(1));
         let occurrence = Occurrence {
             kind: TroubleKind::Exception,
             place: None,
@@ -155,10 +155,10 @@ mod tests {
         };
         for number in 0..MODULES_MAX + 10 {
             for module in ["game", &format!("preview-{number}")] {
-                ledger.count((id, module), &occurrence, false, 0);
+                trouble_counts.count((id, module), &occurrence, false, 0);
             }
         }
-        let all = ledger.of_modules();
+        let all = trouble_counts.of_modules();
         let count_of = |module: &str| all.iter().find(|it| it.module == module).map(|it| it.trouble.count);
         assert_eq!(all.len(), MODULES_MAX);
         assert_eq!(count_of("game"), Some(MODULES_MAX as u64 + 10));
@@ -173,7 +173,7 @@ mod tests {
                 state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
                 (state >> 33) % limit
             };
-            let (mut ledger, id) = (Ledger::default(), MatchId::from_u128(1));
+            let (mut trouble_counts, id) = (TroubleCounts::default(), MatchId::from_u128(1));
             let (mut log, mut expected) = (Vec::new(), BTreeMap::<String, u64>::new());
             for step in 0..2_000 {
                 let occurrence = Occurrence {
@@ -183,17 +183,17 @@ mod tests {
                     count: 1 + below(3),
                 };
                 *expected.entry(occurrence.kind.as_str().into()).or_default() += occurrence.count;
-                let (entry, is_logged) = ledger.count((id, "game"), &occurrence, step % 3 == 1, step / 10);
+                let (entry, is_logged) = trouble_counts.count((id, "game"), &occurrence, step % 3 == 1, step / 10);
                 log.extend(is_logged.then(|| entry.clone()));
-                assert!(ledger.of_match(id).count() <= 4 * (MATCH_PLACES_MAX + 1));
+                assert!(trouble_counts.of_match(id).count() <= 4 * (MATCH_PLACES_MAX + 1));
                 if below(40) == 0 {
-                    log.extend(ledger.close(id));
+                    log.extend(trouble_counts.close(id));
                 }
             }
-            let of_match = merged(ledger.of_match(id).cloned().chain(log));
+            let of_match = merged(trouble_counts.of_match(id).cloned().chain(log));
             assert!(of_match[0].example.starts_with("0 "), "seed {seed}");
             assert!(of_match.iter().all(|it| it.example.len() <= EXAMPLE_BYTES_MAX));
-            let of_module = Vec::from_iter(ledger.of_modules().into_iter().map(|it| it.trouble));
+            let of_module = Vec::from_iter(trouble_counts.of_modules().into_iter().map(|it| it.trouble));
             assert!(of_module.len() <= 4 * (MODULE_PLACES_MAX + 1) && of_module.iter().all(|it| it.example.is_empty()));
             for counts in [of_match, of_module] {
                 let mut sums = BTreeMap::new();

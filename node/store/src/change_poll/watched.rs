@@ -10,7 +10,7 @@ use crate::leases::row::LeaseRow;
 
 /// What a task waits for, and what its mark is. A mark is 0 if there is nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Sign {
+pub enum Watched {
     /// No mark: the leases alone.
     Leases,
     /// How many matches this node has to start.
@@ -51,7 +51,7 @@ pub enum Sign {
     Zones(Vec<String>),
 }
 
-impl Sign {
+impl Watched {
     /// Its bit in the statement's third argument, and its column.
     pub(super) fn place(&self) -> (u32, &'static str) {
         match self {
@@ -80,7 +80,7 @@ impl Sign {
 
 /// What one pulse has shown to one task.
 #[derive(Debug, Clone)]
-pub struct Pulse {
+pub struct Polled {
     /// When it was requested, by [`boot_ms`](rookery_base::clock::boot_ms).
     pub asked_ms: u64,
     /// The database's clock.
@@ -93,9 +93,9 @@ pub struct Pulse {
 /// A task that waits for the first pulse that begins at `from` or later.
 #[derive(Debug)]
 pub(super) struct Waiter {
-    pub sign: Sign,
+    pub watched: Watched,
     pub from: Instant,
-    pub answer: oneshot::Sender<Pulse>,
+    pub answer: oneshot::Sender<Polled>,
 }
 
 /// The tasks that wait for a pulse. None while there is no pulse.

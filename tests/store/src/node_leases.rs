@@ -133,7 +133,7 @@ async fn a_renewal_tells_a_later_life_from_a_database_that_went_back(place: &Pla
     // As a node of an earlier version registers.
     run(&store, "update nodes set generation = generation + 1").await;
     assert_eq!(renew(&store, &a, 2).await, Renewed::Superseded);
-    assert_eq!(store.roll().await.unwrap()[0].report, None);
+    assert_eq!(store.node_leases().await.unwrap()[0].report, None);
 
     run(
         &store,

@@ -22,7 +22,7 @@ const STOP_WITHIN: Duration = Duration::from_millis(100);
 const SLOW_NICE: i32 = 10;
 
 /// Where a worker is between two passes.
-pub(in crate::executor) struct Station {
+pub(in crate::executor) struct WorkerCell {
     place: Place,
     /// See [`Worker::is_low`].
     is_low: bool,
@@ -33,7 +33,7 @@ pub(in crate::executor) struct Station {
     tasks: TaskTracker,
 }
 
-impl Station {
+impl WorkerCell {
     /// Starts the task of a worker, and the thread of a home. Threads are added to `running`.
     pub(in crate::executor) fn open(
         worker: Worker,
@@ -41,7 +41,7 @@ impl Station {
         tasks: TaskTracker,
     ) -> std::io::Result<()> {
         let mut worker = Box::new(worker);
-        let station = Arc::new(Self {
+        let worker_cell = Arc::new(Self {
             place: worker.place,
             is_low: worker.is_low(),
             shard: Arc::clone(&worker.shard),
@@ -50,18 +50,18 @@ impl Station {
             running,
             tasks,
         });
-        if !station.place.is_slow() {
-            worker.begin_giving_way(Arc::downgrade(&station));
+        if !worker_cell.place.is_slow() {
+            worker.begin_giving_way(Arc::downgrade(&worker_cell));
         }
-        station.put(worker);
-        if station.is_low {
-            station.shard.asleep.store(true, Ordering::Release);
+        worker_cell.put(worker);
+        if worker_cell.is_low {
+            worker_cell.shard.asleep.store(true, Ordering::Release);
             // For what was sent before.
-            station.shard.wake_up.notify_one();
+            worker_cell.shard.wake_up.notify_one();
         } else {
-            station.start_thread(false)?;
+            worker_cell.start_thread(false)?;
         }
-        station.start_task();
+        worker_cell.start_task();
         Ok(())
     }
 
@@ -152,10 +152,10 @@ impl Station {
             Place::Home(number) => format!("matches-{number}"),
             Place::Slow(_) | Place::Aside(_) => "matches-slow".to_owned(),
         };
-        let station = Arc::clone(self);
+        let worker_cell = Arc::clone(self);
         let thread = std::thread::Builder::new()
             .name(name)
-            .spawn(move || station.run(lowers))?;
+            .spawn(move || worker_cell.run(lowers))?;
         *current = Some(thread.thread().clone());
         let mut running = self.running.lock();
         running.retain(|thread| !thread.is_finished());

@@ -67,7 +67,7 @@ struct Watched {
 }
 
 #[derive(Debug)]
-pub(crate) struct Vigil {
+pub(crate) struct PingSchedule {
     local: NodeId,
     timing: Timing,
     peers: BTreeMap<Life, Watched>,
@@ -76,7 +76,7 @@ pub(crate) struct Vigil {
     is_waiting: bool,
 }
 
-impl Vigil {
+impl PingSchedule {
     pub(crate) fn new(local: NodeId, timing: Timing) -> Self {
         Self {
             local,
