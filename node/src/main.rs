@@ -1,4 +1,4 @@
-//! The `rookery` binary: a command line around the library.
+//! The `rookery` binary: it sets up the allocator, and runs the command line of `rookery-cli`.
 
 use std::process::ExitCode;
 
@@ -24,5 +24,5 @@ fn main() -> ExitCode {
     if cfg!(target_feature = "crt-static") {
         rookery_platform::linux::use_built_in_name_services();
     }
-    rookery_platform::process::run_main(rookery::tools::cli::main)
+    rookery_platform::process::run_main(rookery_cli::main)
 }

@@ -110,7 +110,7 @@ select_changed() {
             rookery) steps+=(cluster upgrade packages networks "${playing[@]}") selection+=' | package(rookery-tests)' ;;
             rookery-tests) steps+=(cluster upgrade measured) ;;
             rookery-mesh-tests) steps+=(cluster measured) ;;
-            rookery-fuzz | rookery-fuzzing) steps+=(unit fuzz) ;;
+            rookery-fuzz) steps+=(unit fuzz) ;;
             rookery-gossip) steps+=(unit sim) ;;
             *) steps+=(unit) ;;
         esac

@@ -4,7 +4,6 @@
 mod layers {
     pub(crate) mod boxing;
     pub(crate) mod graph;
-    mod library;
     pub(crate) mod source;
 }
 
@@ -15,7 +14,7 @@ use layers::graph::Graph;
 use toml::Table;
 
 /// The crates below `node/`, from the ground up. Cargo refuses a circle; this order also refuses a first step towards one.
-const LAYERS: [&str; 27] = [
+const LAYERS: [&str; 26] = [
     "platform",
     "ownership",
     "runtime",
@@ -42,7 +41,6 @@ const LAYERS: [&str; 27] = [
     "load",
     "tools",
     "cli",
-    "fuzzing",
 ];
 
 /// The layers whose public async functions are `#[boxed]`. The executor and the gateway are on the path of a message.

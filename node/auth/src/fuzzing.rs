@@ -1,4 +1,4 @@
-//! Entry points to tokens and account calls for `rookery_fuzzing`.
+//! Entry points to tokens and account calls for the fuzz targets in `tests/fuzz`.
 
 use std::sync::LazyLock;
 use std::time::Duration;

@@ -7,6 +7,8 @@ mod datagrams;
 mod gossip;
 mod inputs;
 mod peer;
+#[cfg(feature = "server")]
+mod server;
 mod state;
 
 use rookery_gossip::fuzzing as mesh;
@@ -88,7 +90,7 @@ pub fn targets() -> Vec<Target> {
     #[cfg(feature = "server")]
     let decoders = {
         use rookery_auth::fuzzing as auth;
-        use rookery_fuzzing as node;
+        use crate::server as node;
         let short = Bounds { len_max: 8 << 10, ..MESSAGE };
         // What compiling takes, with the tables of the engine itself.
         let compiled = bounds(node::MODULE_LEN_MAX, 4 << 10, 64 << 20);

@@ -38,7 +38,7 @@ static LISTENERS: LazyLock<Listeners> = LazyLock::new(|| {
 });
 
 /// Decodes a first line with method and path, lines with headers, an empty line, and a body.
-pub fn request(input: &[u8]) {
+pub(crate) fn request(input: &[u8]) {
     let (head, body) = match input.windows(2).position(|pair| pair == b"\n\n") {
         Some(end) => (&input[..end], &input[end + 2..]),
         None => (input, &[][..]),
@@ -116,7 +116,7 @@ fn cut(line: &[u8], at: u8) -> Option<(&[u8], &[u8])> {
 }
 
 /// Requests of each kind.
-pub fn request_seeds() -> Vec<Vec<u8>> {
+pub(crate) fn request_seeds() -> Vec<Vec<u8>> {
     let requests = [
         "GET /v1/cluster\nauthorization: Bearer secret\n\n",
         "GET /v1/cluster\nhost: 127.0.0.1:7702\norigin: http://127.0.0.1:7702\n\n",

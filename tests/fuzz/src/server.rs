@@ -1,12 +1,11 @@
-//! Entry points to this crate's decoders for the fuzz targets in `fuzz/`; not part of the public interface. Each
-//! function takes bytes as a player, an operator or another node might send them, and panics if the decoder breaks one
-//! of its guarantees. Each `…_seeds` function returns valid inputs.
+//! Entry points to the server's decoders. Each function takes bytes as a player, an operator or another node might send them, and panics if
+//! the decoder breaks one of its guarantees. Each `…_seeds` function returns valid inputs.
 
 mod operators;
 mod request;
 
-pub use self::request::{request, request_seeds};
-pub use rookery_runtime::fuzzing::*;
+pub(crate) use self::request::{request, request_seeds};
+pub(crate) use rookery_runtime::fuzzing::*;
 
 use rookery_admin::operations::read_record_cursor;
 use rookery_auth::fuzzing as auth;
@@ -23,20 +22,20 @@ use rookery_services::matchmaker::property::{Properties, Query};
 const PLAYER: PlayerId = PlayerId::from_u128(7);
 
 /// Decodes a player's token, ours or another issuer's.
-pub fn token(input: &[u8]) {
+pub(crate) fn token(input: &[u8]) {
     if let Ok(text) = std::str::from_utf8(input) {
         auth::token(text);
     }
 }
 
 /// Tokens of every kind.
-pub fn token_seeds() -> Vec<Vec<u8>> {
+pub(crate) fn token_seeds() -> Vec<Vec<u8>> {
     auth::token_seeds().into_iter().map(String::into_bytes).collect()
 }
 
 /// Decodes one text as everything that a text can be: the name of a channel, a collection or a key, a line of chat, a
 /// cursor, a ticket's properties and query, a module's manifest, a configuration and its values, a key file.
-pub fn text(input: &[u8]) {
+pub(crate) fn text(input: &[u8]) {
     assert_eq!(read_named(input).is_some(), input.len() >= 24);
     auth::key_file(input);
     let Ok(text) = std::str::from_utf8(input) else { return };
@@ -101,7 +100,7 @@ fn configuration(text: &str) {
 }
 
 /// Texts of each kind.
-pub fn text_seeds() -> Vec<Vec<u8>> {
+pub(crate) fn text_seeds() -> Vec<Vec<u8>> {
     let manifest = r#"{"name":"duel","version":"1.0.0","codec":"json","durability":"stored","tick_hz":20,"min_players":1,
         "max_players":2,"max_spectators":9,"grace_ms":5000,"quick_play":true,"listed":true,"extra":[["a","b"]]}"#;
     let texts = [
