@@ -20,7 +20,7 @@ namespace Rookery.Transports
     internal sealed class HttpExchange
     {
         /// <summary>Firewalls such as AWS WAF refuse a request without a <c>User-Agent</c>.</summary>
-        public const string UserAgent = "rookery-csharp/0.5.0";
+        public const string UserAgent = "rookery-csharp/0.6.0";
 
         private const int HeadMax = 64 * 1024;
 
