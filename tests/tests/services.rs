@@ -22,6 +22,7 @@ mod services {
     mod presence;
     mod providers;
     mod releases;
+    mod reserved_key;
     mod rooms;
     mod social;
     mod storage;

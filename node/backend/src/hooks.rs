@@ -143,8 +143,7 @@ fn data(body: &[u8]) -> Result<Option<JsonText>, String> {
     if text.is_empty() {
         return Ok(None);
     }
-    let as_text = || JsonText::from(&serde_json::Value::from(text));
-    Ok(Some(JsonText::new(text).unwrap_or_else(as_text)))
+    Ok(Some(JsonText::or_string(text)))
 }
 
 fn shown(headers: &HeaderMap, proof: &str) -> BTreeMap<String, String> {

@@ -5,7 +5,8 @@ mod boards;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use rookery_rules::schedule::{Calendar, Missed, Schedule};
+use rookery_protocol::client::{BadPayload, has_reserved_key};
+use rookery_rules::schedule::{Calendar, Missed, Schedule};
 use rookery_runtime::wasm::Manifest;
 use serde::{Deserialize, Serialize};
 
@@ -62,6 +63,12 @@ impl Declared {
 
     /// Everything that is wrong with the declarations of a module, each in a sentence for its author.
     pub fn faults_of(manifest: &Manifest) -> Vec<String> {
+        if manifest.backend().is_some_and(|json| has_reserved_key(json.as_bytes())) {
+            return vec![format!(
+                "in the declarations of its backend, {}",
+                BadPayload::ReservedKey
+            )];
+        }
         match Self::read(manifest) {
             Ok(declared) => declared.faults(),
             Err(error) => vec![format!("the declarations of its backend cannot be read: {error}")],

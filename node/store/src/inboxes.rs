@@ -371,11 +371,10 @@ fn inboxes(rows: &[Row]) -> Result<(BTreeMap<PlayerId, Inbox>, u64), StoreError>
 }
 
 fn notification(row: &Row) -> Result<Notification, StoreError> {
-    let json = |text: String| JsonText::new(&text).ok_or(StoreError::Damaged { column: "data" });
     Ok(Notification {
         number: row.unsigned("number")?,
         kind: row.get("kind")?,
-        data: row.get::<Option<String>>("data")?.map(json).transpose()?,
+        data: row.get::<Option<String>>("data")?.as_deref().map(JsonText::or_string),
         module: row.get("module")?,
         at: row.unsigned("at")?,
     })

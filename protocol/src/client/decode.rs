@@ -52,13 +52,28 @@ impl BadFrame {
 /// Text that was cut in the middle of a character is accepted, and the rest of that character becomes U+FFFD, in payloads too.
 pub fn decode(encoding: Encoding, frame: &Bytes) -> Result<Envelope, BadFrame> {
     let message = Value::of_frame(encoding, frame);
-    if let Ok(Value::Json(text)) = message
-        && let Some(mended) = text::mended_json(text)
-    {
-        let frame = Bytes::from(mended);
-        return read(Value::of_frame(encoding, &frame), &frame);
+    let Ok(Value::Json(text)) = message else {
+        return read(message, frame);
+    };
+    let request = match text::mended_json(text).map(Bytes::from) {
+        Some(mended) => read(Value::of_frame(encoding, &mended), &mended),
+        None => read(message, frame),
+    };
+    request.map_err(|bad| refusal_of_reserved_key(text).unwrap_or(bad))
+}
+
+/// The refusal of a JSON frame that has [`BadPayload::ReservedKey`]. Reading stops at that key, so the `id` is looked up again: a client
+/// waits for the answer that carries it.
+#[cold]
+fn refusal_of_reserved_key(frame: &str) -> Option<BadFrame> {
+    #[derive(serde::Deserialize)]
+    struct Head {
+        id: Option<i64>,
     }
-    read(message, frame)
+    has_reserved_key(frame.as_bytes()).then(|| {
+        let id = serde_json::from_str(frame).ok().and_then(|head: Head| head.id);
+        BadFrame::bad(id, Fault::new(BadPayload::ReservedKey.to_string()))
+    })
 }
 
 fn read(message: Result<Value<'_>, Fault>, frame: &Bytes) -> Result<Envelope, BadFrame> {
@@ -421,6 +436,10 @@ pub enum BadPayload {
     /// The module's codec is `json`, and the payload of the MessagePack frame is not one JSON text.
     #[error("the payload of a json module must be one JSON text")]
     NotJson,
+    /// An object in the JSON begins with a key that serde_json reserves. It would not read such an object as it was written, and refuses
+    /// to pass it on (RUSTSEC-2026-0650).
+    #[error("no JSON object may begin with the key `$serde_json::private::RawValue`")]
+    ReservedKey,
 }
 
 /// Clients write base64 with and without padding; both mean the same bytes.
@@ -445,7 +464,7 @@ impl Payload {
                     .map_err(|_| BadPayload::NotBase64)
             }
             (Self::Raw(bytes), PayloadCodec::Json) => {
-                let text = json_text(&bytes).ok_or(BadPayload::NotJson)?;
+                let text = json_text(&bytes)?;
                 Ok(text::mended_json(text).map_or_else(|| bytes.clone(), Bytes::from))
             }
             (Self::Raw(bytes), PayloadCodec::Binary) => Ok(bytes),
@@ -453,14 +472,25 @@ impl Payload {
     }
 }
 
-/// Returns whether the bytes are exactly one JSON text, with or without spaces around it. Nested values take no stack.
+/// Returns whether the bytes are exactly one JSON text, with or without spaces around it, and without [`BadPayload::ReservedKey`]. Nested
+/// values take no stack.
 pub fn is_json_text(bytes: &[u8]) -> bool {
-    json_text(bytes).is_some()
+    json_text(bytes).is_ok()
 }
 
-fn json_text(bytes: &[u8]) -> Option<&str> {
-    let text = std::str::from_utf8(bytes).ok()?;
-    serde_json::from_str::<serde::de::IgnoredAny>(text).ok().map(|_| text)
+/// Returns whether the bytes are JSON that has [`BadPayload::ReservedKey`].
+pub fn has_reserved_key(bytes: &[u8]) -> bool {
+    json_text(bytes) == Err(BadPayload::ReservedKey)
+}
+
+fn json_text(bytes: &[u8]) -> Result<&str, BadPayload> {
+    let text = std::str::from_utf8(bytes).map_err(|_| BadPayload::NotJson)?;
+    match serde_json::from_str::<&serde_json::value::RawValue>(text) {
+        Ok(_) => Ok(text),
+        // Every other fault of a raw value is one of syntax.
+        Err(error) if error.is_data() => Err(BadPayload::ReservedKey),
+        Err(_) => Err(BadPayload::NotJson),
+    }
 }
 
 #[cfg(test)]

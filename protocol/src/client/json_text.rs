@@ -12,7 +12,7 @@ use super::decode::is_json_text;
 pub struct JsonText(Arc<str>);
 
 impl JsonText {
-    /// Returns the text as JSON; none if it is not one JSON value.
+    /// Returns the text as JSON; none if it is not one JSON value, or has a [reserved key](super::BadPayload::ReservedKey).
     pub fn new(text: &str) -> Option<Self> {
         is_json_text(text.as_bytes()).then(|| Self(text.into()))
     }
@@ -22,15 +22,19 @@ impl JsonText {
         Self::new(std::str::from_utf8(bytes).ok()?)
     }
 
+    /// Returns the text as JSON, or as a JSON string if [`JsonText::new`] refuses it. Use it where refusing is too late, as for stored data.
+    pub fn or_string(text: &str) -> Self {
+        Self::new(text).unwrap_or_else(|| Self(serde_json::Value::from(text).to_string().into()))
+    }
+
+    /// Parses bytes into a tree; none if [`JsonText::from_bytes`] refuses them, or they are nested too deeply.
+    pub fn tree_of(bytes: &[u8]) -> Option<serde_json::Value> {
+        serde_json::from_slice(bytes).ok().filter(|_| is_json_text(bytes))
+    }
+
     /// Returns the JSON text.
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl From<&serde_json::Value> for JsonText {
-    fn from(value: &serde_json::Value) -> Self {
-        Self(value.to_string().into())
     }
 }
 

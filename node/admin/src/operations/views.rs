@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use rookery_gossip::{AddressStatus, SourceStatus, SuspicionReport};
+use rookery_protocol::client::JsonText;
 use rookery_protocol::peer;
 use rookery_store::{MatchRow, RecordRow, Saved};
 
@@ -90,7 +91,7 @@ pub(super) fn view_of_row(row: MatchRow) -> MatchView {
 /// An outcome for people: as JSON if it is JSON, else in base64.
 fn outcome_value(outcome: &[u8]) -> serde_json::Value {
     use base64::Engine;
-    serde_json::from_slice(outcome).unwrap_or_else(|_| base64::engine::general_purpose::STANDARD.encode(outcome).into())
+    JsonText::tree_of(outcome).unwrap_or_else(|| base64::engine::general_purpose::STANDARD.encode(outcome).into())
 }
 
 pub(super) fn view_of_peer(view: peer::MatchView) -> MatchView {

@@ -9,6 +9,7 @@ use axum::http::{HeaderMap, HeaderName, Method, header};
 use axum::response::{IntoResponse, Response};
 use rookery_config::CONTENT_BYTES_MAX;
 use rookery_protocol::ErrorCode;
+use rookery_protocol::client::JsonText;
 use rookery_protocol::error::Refusal;
 use rookery_services::content::Item;
 use schemars::JsonSchema;
@@ -190,7 +191,7 @@ async fn delete<O: Operations>(
 /// A value for people and scripts: JSON and text unchanged, everything else in base64.
 fn view(collection: String, key: String, item: &Item) -> ContentItem {
     use base64::Engine;
-    let json = serde_json::from_slice(&item.value).ok();
+    let json = JsonText::tree_of(&item.value);
     let (encoding, value) = match (json, std::str::from_utf8(&item.value)) {
         (Some(json), _) if *item.content_type == *JSON => ("json", json),
         (_, Ok(text)) => ("text", text.into()),

@@ -7,6 +7,7 @@ use axum::extract::rejection::BytesRejection;
 use axum::extract::{FromRequestParts, Path, State};
 use axum::http::request::Parts;
 use rookery_protocol::ErrorCode;
+use rookery_protocol::client::{BadPayload, has_reserved_key};
 use rookery_protocol::error::Refusal;
 use serde::de::DeserializeOwned;
 
@@ -35,6 +36,9 @@ impl<S: Send + Sync> FromRequestParts<S> for Target {
 pub(super) fn read<T: DeserializeOwned>(body: Result<Bytes, BytesRejection>) -> Result<T, Failure> {
     let body = body?;
     let text: &[u8] = if body.is_empty() { b"{}" } else { &body };
+    if has_reserved_key(text) {
+        return Err(Refusal::new(ErrorCode::BadMessage, BadPayload::ReservedKey.to_string()).into());
+    }
     let wrong = |error: serde_json::Error| Refusal::new(ErrorCode::BadMessage, error.to_string());
     Ok(serde_json::from_slice(text).map_err(wrong)?)
 }

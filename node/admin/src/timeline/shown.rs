@@ -3,6 +3,7 @@
 use axum::body::Bytes;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use rookery_protocol::Seat;
+use rookery_protocol::client::JsonText;
 use rookery_protocol::peer::TransferredPlayer;
 use rookery_runtime::matches::effect::Effect;
 use rookery_runtime::matches::event::{Event, Outcome, Topic};
@@ -164,5 +165,5 @@ pub fn effect_view(effect: &Effect) -> Value {
 
 /// The data as JSON if it is JSON, else in base64.
 pub(super) fn payload(data: &Bytes) -> Value {
-    serde_json::from_slice(data).unwrap_or_else(|_| BASE64_STANDARD.encode(data).into())
+    JsonText::tree_of(data).unwrap_or_else(|| BASE64_STANDARD.encode(data).into())
 }

@@ -78,7 +78,7 @@ async fn call(backend: &Arc<Backend>, job: &JobRow, name: &str) -> Outcome {
             due_ms: job.due_at_ms,
             player: job.player,
         },
-        data: JsonText::new(&job.data),
+        data: Some(JsonText::or_string(&job.data)),
         key: Some(job.id.clone()),
         // An operator's retry counts the attempts anew, and keeps the error.
         is_fresh: job.attempts == 1 && job.error.is_none(),

@@ -6,6 +6,7 @@ use rookery_config::Service;
 use rookery_executor::executor::EffectOf;
 use rookery_hosting::commits;
 use rookery_hosting::recordings::notes::RecordingNote;
+use rookery_protocol::client::has_reserved_key;
 use rookery_protocol::mods::is_mod;
 use rookery_protocol::{MatchId, PlayerId};
 use rookery_runtime::matches::effect::{Effect, EffectId};
@@ -166,6 +167,9 @@ impl Effects {
 fn write(key: ValueKey, value: Option<Bytes>, version: Option<String>) -> Result<Job, &'static str> {
     // Values that an earlier version stored under such a key on SQLite can still be read and deleted.
     if value.is_some() && !(is_storable(&key.collection) && is_storable(&key.key)) {
+        return Err("refused");
+    }
+    if value.as_deref().is_some_and(has_reserved_key) {
         return Err("refused");
     }
     let expect = match version {

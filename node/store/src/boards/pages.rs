@@ -261,7 +261,7 @@ fn page(ranking: &Ranking<'_>, rows: &[Row], before: u64, has_more: bool) -> Res
             rank,
             estimated: rank > RANK_EXACT_MAX,
             at: row.unsigned("at")?,
-            data: row.get::<Option<String>>("data")?.as_deref().and_then(JsonText::new),
+            data: row.get::<Option<String>>("data")?.as_deref().map(JsonText::or_string),
         })
     };
     let entries: Result<_, StoreError> = rows.iter().zip(before + 1..).map(entry).collect();

@@ -386,10 +386,7 @@ fn signal_text(topic: &Topic) -> (&'static str, String) {
         Topic::SeatBack { seat } => ("seat.back", format!("{{\"seat\":{seat}}}")),
         Topic::Audience { watchers } => ("audience", format!("{{\"watchers\":{watchers}}}")),
         Topic::Operator { data } => {
-            let data = match serde_json::from_str::<&serde_json::value::RawValue>(data) {
-                Ok(json) => json.get().to_owned(),
-                Err(_) => serde_json::Value::from(data.as_str()).to_string(),
-            };
+            let data = bare_json(data).map_or_else(|| serde_json::json!(data).to_string(), str::to_owned);
             ("operator", format!("{{\"data\":{data}}}"))
         }
         Topic::MatchResumed { reason } => ("match.resumed", serde_json::json!({ "reason": reason }).to_string()),
@@ -403,8 +400,7 @@ fn signal_text(topic: &Topic) -> (&'static str, String) {
             serde_json::json!({ "collection": collection, "key": key }).to_string(),
         ),
         Topic::InviteeAdded(invitee) => {
-            let properties = serde_json::from_str::<&serde_json::value::RawValue>(&invitee.properties);
-            let properties = properties.map_or("{}", |json| json.get());
+            let properties = bare_json(&invitee.properties).unwrap_or("{}");
             let (player, team, party) = (invitee.player, invitee.team, serde_json::json!(invitee.party));
             let data = format!(r#"{{"player_id":"{player}","team":{team},"party":{party},"properties":{properties}}}"#);
             ("invitee.added", data)
@@ -414,6 +410,14 @@ fn signal_text(topic: &Topic) -> (&'static str, String) {
             serde_json::json!({ "player_id": player, "reason": reason.as_str() }).to_string(),
         ),
     }
+}
+
+/// The text without the spaces around it, if it is one JSON value. `RawValue` refuses some JSON that recordings have, and a replay must
+/// give the guest what it got the first time.
+fn bare_json(text: &str) -> Option<&str> {
+    serde_json::from_str::<serde::de::IgnoredAny>(text)
+        .ok()
+        .map(|_| text.trim())
 }
 
 fn truncate_reason(mut text: String) -> String {

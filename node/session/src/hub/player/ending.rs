@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use rookery_boxed::boxed;
-use rookery_protocol::client::{PayloadCodec, PayloadOut};
+use rookery_protocol::client::{JsonText, PayloadCodec, PayloadOut};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::{MatchId, PlayerId};
 use rookery_runtime::wasm::Manifest;
@@ -66,7 +66,7 @@ fn as_json(result: &PayloadOut) -> Option<serde_json::Value> {
     use base64::Engine;
     match result.codec {
         PayloadCodec::Json if result.bytes.is_empty() => Some(serde_json::Value::Null),
-        PayloadCodec::Json => serde_json::from_slice(&result.bytes).ok(),
+        PayloadCodec::Json => JsonText::tree_of(&result.bytes),
         PayloadCodec::Binary => Some(base64::engine::general_purpose::STANDARD.encode(&result.bytes).into()),
     }
 }

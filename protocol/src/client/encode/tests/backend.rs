@@ -296,11 +296,12 @@ fn modules_operators_and_peers_get_the_pages_that_clients_get() {
     });
 }
 
-/// serde_json 1.0.157 and 1.0.158 refuse this, so the lock files keep 1.0.156.
 #[test]
-fn any_json_of_a_player_is_passed_on() {
-    let text = r#"[{"$serde_json::private::RawValue":1}]"#;
-    assert_eq!(serde_json::to_string(&JsonText::new(text).unwrap()).unwrap(), text);
+fn stored_json_with_a_reserved_key_is_passed_on_as_a_string() {
+    let text = r#"[{"$serde_json::private::RawValue":"1"}]"#;
+    assert_eq!((JsonText::new(text), JsonText::tree_of(text.as_bytes())), (None, None));
+    assert_eq!(serde_json::to_value(JsonText::or_string(text)).unwrap(), text);
+    assert_eq!(JsonText::or_string("[1]").as_str(), "[1]");
 }
 
 #[test]
