@@ -478,12 +478,6 @@ impl Cluster {
         nodes
     }
 
-    /// Returns what `nodes` returns, at once.
-    #[deprecated(note = "no group has to be looked up any more: call `nodes`, which returns the same")]
-    pub async fn find_nodes(&self, group: &str) -> Vec<NodeId> {
-        self.nodes(group)
-    }
-
     /// Sends one copy to each other node with members in the group; each gets it by `Inbound::broadcast`. Members on this node are the
     /// caller's business: nothing comes back here.
     ///

@@ -335,30 +335,6 @@ impl Directory {
         self.outgoing.to(node.clone()).put_back(message);
     }
 
-    /// Returns what `replicas` returns.
-    #[deprecated(note = "renamed to `replicas`")]
-    pub fn homes(&self, key: Key) -> Vec<NodeId> {
-        self.replicas(key)
-    }
-
-    /// Does what `resend` does.
-    #[deprecated(note = "renamed to `resend`")]
-    pub fn say_again(&mut self, now: Time, node: &NodeId) {
-        self.resend(now, node);
-    }
-
-    /// Returns what `has_messages` returns.
-    #[deprecated(note = "renamed to `has_messages`")]
-    pub fn has_mail(&self) -> bool {
-        self.has_messages()
-    }
-
-    /// Returns what `take_messages` returns.
-    #[deprecated(note = "renamed to `take_messages`")]
-    pub fn mail(&mut self, now: Time) -> Vec<(NodeId, Message)> {
-        self.take_messages(now)
-    }
-
     /// Returns the figures for metrics.
     pub fn stats(&self) -> DirectoryStats {
         DirectoryStats {

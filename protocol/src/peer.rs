@@ -30,8 +30,6 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 pub use self::chat::ChatWord;
-#[allow(deprecated)]
-pub use self::mail::{Letter, LetterBody, Traveller};
 pub use self::mail::{MailBody, MailMessage, MailSender, MailWord, Receipt, TransferredPlayer};
 use crate::client::{ChatLine, JoinRole, LastCommits, ListedMatch, Payload, PayloadCodec, PlayerInfo, Role};
 use crate::error::Refusal;

@@ -111,12 +111,3 @@ pub struct Receipt {
     #[serde(rename = "e")]
     pub epoch: u64,
 }
-
-#[deprecated(note = "renamed to `MailMessage`")]
-pub type Letter = MailMessage;
-
-#[deprecated(note = "renamed to `MailBody`")]
-pub type LetterBody = MailBody;
-
-#[deprecated(note = "renamed to `TransferredPlayer`")]
-pub type Traveller = TransferredPlayer;
