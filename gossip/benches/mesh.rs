@@ -109,6 +109,10 @@ impl Inbound for Inbox {
     }
 
     fn broadcast(&self, _: &Peer, _: &str, _: Bytes) {}
+
+    fn admit(&self, _: Peer) -> BoxFuture<'static, Result<(), String>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
 }
 
 struct Node {

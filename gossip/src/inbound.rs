@@ -79,9 +79,7 @@ pub trait Inbound: Send + Sync + 'static {
     /// bears this node's name.
     ///
     /// It is not called for a life that has been connected before, nor for a node of 0.4.0.
-    fn admit(&self, _peer: Peer) -> BoxFuture<'static, Result<(), String>> {
-        Box::pin(std::future::ready(Ok(())))
-    }
+    fn admit(&self, peer: Peer) -> BoxFuture<'static, Result<(), String>>;
 
     /// Takes one message; called in order for each (peer, channel), and never twice for one message.
     fn message(&self, from: &Peer, channel: Channel, bytes: Bytes);

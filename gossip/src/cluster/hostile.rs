@@ -25,6 +25,10 @@ impl Inbound for Nobody {
     fn link(&self, _: &Peer, _: LinkEvent) {}
 
     fn broadcast(&self, _: &Peer, _: &str, _: Bytes) {}
+
+    fn admit(&self, _: Peer) -> BoxFuture<'static, Result<(), String>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
 }
 
 const FOE: &str = "foe";

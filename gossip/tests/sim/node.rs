@@ -68,6 +68,10 @@ impl Inbound for Inbox {
     }
 
     fn broadcast(&self, _: &Peer, _: &str, _: Bytes) {}
+
+    fn admit(&self, _: Peer) -> BoxFuture<'static, Result<(), String>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
 }
 
 /// One life of a node.

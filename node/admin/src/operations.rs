@@ -731,8 +731,8 @@ impl Operations for Operator {
         lacking.flat_map(|view| view.domains).collect()
     }
 
-    fn social(&self) -> Option<&Social> {
-        Some(&self.parts.services.social)
+    fn social(&self) -> Result<&Social, Refusal> {
+        Ok(&self.parts.services.social)
     }
 
     async fn forget_node(&self, name: &str) -> Result<(), Refusal> {

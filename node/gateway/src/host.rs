@@ -46,35 +46,25 @@ pub trait SessionHandle: Send + Sync + 'static {
     ///
     /// # Errors
     /// The milliseconds until it may take one.
-    fn draw(&self, _class: Class) -> Result<u32, u64> {
-        Ok(u32::MAX)
-    }
+    fn draw(&self, class: Class) -> Result<u32, u64>;
 
     /// A frame was refused for a rate. Returns for how long the socket is not read, if the player ignores refusals.
-    fn frame_refused(&self) -> Option<Duration> {
-        None
-    }
+    fn frame_refused(&self) -> Option<Duration>;
 
     /// Whether the client has asked for synced state, and so may send its frames.
-    fn has_state(&self) -> bool {
-        false
-    }
+    fn has_state(&self) -> bool;
 
     /// Expands a frame with a packed input; none if the session has left its channel.
     ///
     /// # Errors
     /// The frame is damaged. It is so again if it is given again.
-    fn unpack(&self, _channel: u64, _frame: &[u8]) -> Result<Option<StateFrame>, Damaged> {
-        Ok(None)
-    }
+    fn unpack(&self, channel: u64, frame: &[u8]) -> Result<Option<StateFrame>, Damaged>;
 
     /// Handles a frame of synced state. Its confirmation counts also if its input was refused for its rate.
-    fn state_frame(self: &Arc<Self>, _frame: StateFrame) {}
+    fn state_frame(self: &Arc<Self>, frame: StateFrame);
 
     /// Whether the last frame of synced state was for a match with paced inputs, where it waits for a tick.
-    fn is_paced(&self) -> bool {
-        false
-    }
+    fn is_paced(&self) -> bool;
 
     /// The socket is gone, and nothing more is written from its outbox. Called once.
     fn socket_closed(&self);

@@ -145,6 +145,22 @@ impl SessionHandle for Session {
     fn socket_closed(&self) {
         let _ = self.events.send(SessionEvent::Closed);
     }
+
+    fn draw(&self, _: crate::limits::Class) -> Result<u32, u64> {
+        Ok(u32::MAX)
+    }
+
+    fn frame_refused(&self) -> Option<Duration> {
+        None
+    }
+
+    fn unpack(&self, _: u64, _: &[u8]) -> Result<Option<StateFrame>, rookery_state::Damaged> {
+        Ok(None)
+    }
+
+    fn is_paced(&self) -> bool {
+        false
+    }
 }
 
 struct Gateway {

@@ -8,7 +8,7 @@ use rookery_protocol::client::{Encoding, JoinRole, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::Attachment;
 use rookery_protocol::peer::WirePayload;
-use rookery_protocol::peer::admission::{GatedMatch, needs_place};
+use rookery_protocol::peer::admission::GatedMatch;
 use rookery_protocol::peer::last_view::LastView;
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
 use rookery_state::inputs::InputSchema;
@@ -73,9 +73,7 @@ pub trait Listener: Send + Sync + 'static {
     /// The display name with which the session was opened.
     fn name(&self) -> &str;
     /// The display name that the player has now.
-    fn current_name(&self) -> String {
-        self.name().to_owned()
-    }
+    fn current_name(&self) -> String;
     /// The attachment with which the session was opened.
     fn attachment(&self) -> &Attachment;
     /// The highest attachment number that the session has had in any match. It proposes this one when it asks for a
@@ -92,20 +90,13 @@ pub trait Listener: Send + Sync + 'static {
     /// Queues the newest value of a published key. It replaces an older value that is still in the queue.
     fn push_latest(&self, match_id: MatchId, key: Arc<str>, frame: Bytes);
     /// The channel on which the client gets the synced state of a match; none if it has not asked for synced state.
-    fn state_channel(&self, _match_id: MatchId) -> Option<u64> {
-        None
-    }
+    fn state_channel(&self, match_id: MatchId) -> Option<u64>;
     /// Tells the client that it may pack the inputs of a channel by this schema.
-    fn offer_packing(&self, _channel: u64, _schema: &Arc<InputSchema>) {}
+    fn offer_packing(&self, channel: u64, schema: &Arc<InputSchema>);
     /// Queues a frame of synced state. Returns [`Listener::is_backed_up`].
-    fn push_state(&self, frame: Bytes) -> bool {
-        self.push(frame);
-        false
-    }
+    fn push_state(&self, frame: Bytes) -> bool;
     /// Whether so much synced state waits for the socket that no more should be queued.
-    fn is_backed_up(&self) -> bool {
-        false
-    }
+    fn is_backed_up(&self) -> bool;
     /// Refuses an input as over the rate. With a request number it is answered each time; without one an error is
     /// pushed at most once a second.
     fn refuse_input(&self, id: Option<i64>, message: &str, retry_ms: u64);
@@ -113,13 +104,13 @@ pub trait Listener: Send + Sync + 'static {
     /// Notes that the session has this seat in a match.
     fn seated(&self, match_id: MatchId, seat: Seat);
     /// Notes that strangers may be shown a match in which the session has a seat. A match counts as private until then.
-    fn seated_in_public(&self, _match_id: MatchId) {}
+    fn seated_in_public(&self, match_id: MatchId);
     /// Notes that the session has lost its seat in a match and has asked for it again.
     fn lose_seat(&self, match_id: MatchId);
     /// Notes that the session is not in that match any more.
     fn forget_match(&self, match_id: MatchId);
     /// Notes that the client was told of an unconfirmed result, and must hear what becomes of it.
-    fn await_settlement(&self, _match_id: MatchId, _receipt: u64) {}
+    fn await_settlement(&self, match_id: MatchId, receipt: u64);
 
     /// Notes that a join was refused. The session stays in the match if it has a seat there from an earlier join.
     fn join_refused(&self, match_id: MatchId);
@@ -136,57 +127,39 @@ pub trait Listener: Send + Sync + 'static {
     }
 
     /// Whether the client has taken back the join with this `id`.
-    fn has_aborted(&self, _id: Option<i64>) -> bool {
-        false
-    }
+    fn has_aborted(&self, id: Option<i64>) -> bool;
 
     /// Has a password checked. The result reaches the link later.
     ///
     /// # Errors
     /// Why it is not checked.
-    fn ask_password(self: &Arc<Self>, _question: PasswordQuestion) -> Result<(), Refusal> {
-        Err(no_passwords())
-    }
+    fn ask_password(self: &Arc<Self>, question: PasswordQuestion) -> Result<(), Refusal>;
 
     /// Has the gate `join` called, whose answer reaches the link later.
     ///
     /// # Errors
     /// Why it is not called.
-    fn ask_gate(self: &Arc<Self>, _question: GateQuestion) -> Result<(), Refusal> {
-        Err(no_gates())
-    }
+    fn ask_gate(self: &Arc<Self>, question: GateQuestion) -> Result<(), Refusal>;
 
     /// Passes a join of the zone with this id and full name to the entry of its world.
     fn enter_zone(request: SeatRequest<Self>, match_id: MatchId, zone: &str)
     where
-        Self: Sized,
-    {
-        request.refuse(match_id, needs_place(zone));
-    }
+        Self: Sized;
 
     /// Refuses a request for a seat.
     fn refuse_join(self: &Arc<Self>, match_id: MatchId, id: Option<i64>, refusal: Refusal);
 
     /// Refuses a request for a seat, of a client that may have the outputs up to `since`. If the match is over, such a client gets its last
     /// view instead.
-    fn refuse_join_since(self: &Arc<Self>, match_id: MatchId, id: Option<i64>, _since: Option<u64>, refusal: Refusal) {
-        self.refuse_join(match_id, id, refusal);
-    }
+    fn refuse_join_since(self: &Arc<Self>, match_id: MatchId, id: Option<i64>, since: Option<u64>, refusal: Refusal);
 
     /// Fetches a seat's last view from the node on which its match has ended, and then ends the seat.
-    fn end_with_last_view(&self, _owner: &NodeLife, seat: LateSeat) {
-        seat.end(None);
-    }
+    fn end_with_last_view(&self, owner: &NodeLife, seat: LateSeat);
 
     /// Refuses a request. Without a request number the client gets an `error` push.
     fn refuse(&self, id: Option<i64>, refusal: Refusal) {
         self.send(id, &ServerMessage::Error(refusal));
     }
-}
-
-/// The refusal of a join that has to pass a gate where none can be called.
-pub(crate) fn no_gates() -> Refusal {
-    Refusal::new(ErrorCode::Unavailable, "this node calls no gates")
 }
 
 pub(crate) fn no_passwords() -> Refusal {

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use rookery_protocol::client::Request;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::Down;
-use rookery_protocol::peer::admission::{GateVerdict, needs_place};
+use rookery_protocol::peer::admission::GateVerdict;
 use rookery_protocol::{MatchId, NodeLife};
 
 use super::Session;
 use super::link::SeatRequest;
-use super::listener::{GateQuestion, no_gates};
+use super::listener::GateQuestion;
 
 /// The verdict of the gate `join` once it has run, or why there is none.
 pub type GateAnswer = Pin<Box<dyn Future<Output = Result<GateVerdict, Refusal>> + Send>>;
@@ -30,23 +30,19 @@ pub trait SessionServices: Send + Sync + 'static {
     /// The session's socket is gone.
     fn closed(&self, session: &Session);
     /// Calls the gate `join` for a session that asks for a new seat.
-    fn gate_join(&self, _session: Arc<Session>, _question: GateQuestion) -> GateAnswer {
-        Box::pin(std::future::ready(Err(no_gates())))
-    }
+    fn gate_join(&self, session: Arc<Session>, question: GateQuestion) -> GateAnswer;
     /// Seats a session that has asked for the zone with this id and full name, through the entry of its world, or refuses it.
-    fn enter_zone(&self, request: SeatRequest<Session>, match_id: MatchId, zone: String) -> Entering {
-        Box::pin(async move { request.refuse(match_id, needs_place(&zone)) })
-    }
+    fn enter_zone(&self, request: SeatRequest<Session>, match_id: MatchId, zone: String) -> Entering;
     /// A session got a seat in a match.
     fn seated(&self, session: &Session, match_id: MatchId);
     /// A match in which a session has a seat is known not to be private. Follows [`Self::seated`].
-    fn seated_in_public(&self, _session: &Session, _match_id: MatchId) {}
+    fn seated_in_public(&self, session: &Session, match_id: MatchId);
     /// A session has no seat in a match any more.
     fn match_left(&self, session: &Session, match_id: MatchId);
     /// Handles a request of one of the services.
     fn request(&self, session: &Arc<Session>, id: Option<i64>, request: Request);
     /// Handles a message of an owner that may concern an audience.
-    fn down(&self, _from: &NodeLife, _message: Down) {}
+    fn down(&self, from: &NodeLife, message: Down);
     /// A node has died. `node` names the life that is over; the node may have restarted.
     fn node_gone(&self, node: &NodeLife);
 }

@@ -4,6 +4,9 @@
 //!
 //! Each seed is one run. A failing run prints its seed, and `ROOKERY_SEED=n` runs only that one.
 
+#[macro_use]
+mod unused;
+
 mod answers;
 mod ending;
 mod failover;
@@ -128,6 +131,21 @@ impl Listener for Client {
     fn join_refused(&self, _: MatchId) {
         panic!("everybody is let in");
     }
+
+    unused!(
+        current_name,
+        state_channel,
+        offer_packing,
+        push_state,
+        is_backed_up,
+        seated_in_public,
+        await_settlement,
+        has_aborted,
+        ask_password,
+        ask_gate,
+        enter_zone,
+        refuse_join_since
+    );
 }
 
 /// What a client has read from its frames.

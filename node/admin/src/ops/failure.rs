@@ -97,11 +97,6 @@ pub(super) fn status_of(code: ErrorCode) -> StatusCode {
     }
 }
 
-/// Answers paths that are reserved for a feature which this version does not have.
-pub(super) async fn not_served() -> Failure {
-    Failure(Refusal::new(ErrorCode::Unavailable, "not served by this version"))
-}
-
 pub(super) async fn method_not_allowed() -> Response {
     let refusal = Refusal::new(ErrorCode::BadMessage, "this path has no such method");
     (StatusCode::METHOD_NOT_ALLOWED, Json(refusal.for_clients())).into_response()

@@ -7,14 +7,12 @@ use std::time::Duration;
 use axum::body::Bytes;
 use rookery_backend::Backend;
 use rookery_hosting::modules::Publication;
-use rookery_protocol::ErrorCode;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::insight::MatchProfile;
 use rookery_services::content::Item;
 use rookery_services::social::Social;
 
 use super::content::PutContent;
-use super::failure::not_served;
 use super::view::{
     self, ClusterView, ContentPage, ContentPageRequest, ContentSummary, DrainOrdered, DrainRequest, KickRequest,
     MatchPage, MatchView, ModulesView, MoveRequest, Moved, PageRequest, Published, QueuesView, RecordPage,
@@ -35,40 +33,23 @@ pub trait Operations: Send + Sync + 'static {
     /// A match by id or name, live or ended.
     fn match_view(&self, target: &str) -> impl Future<Output = Result<MatchView, Refusal>> + Send;
     /// A recording of a match, live or failed, for `rookery match replay`.
-    fn recording(&self, target: &str) -> impl Future<Output = Result<Bytes, Refusal>> + Send {
-        let message = format!("no recording of match {target} is kept here");
-        async { Err(Refusal::new(ErrorCode::MatchNotFound, message)) }
-    }
+    fn recording(&self, target: &str) -> impl Future<Output = Result<Bytes, Refusal>> + Send;
     /// The lines of a match's log after this time, in Unix microseconds.
-    fn log(&self, target: &str, _after_us: u64) -> impl Future<Output = Result<insight::LogPage, Refusal>> + Send {
-        let message = format!("no log of match {target} is kept here");
-        async { Err(Refusal::new(ErrorCode::MatchNotFound, message)) }
-    }
+    fn log(&self, target: &str, after_us: u64) -> impl Future<Output = Result<insight::LogPage, Refusal>> + Send;
     /// The trouble of each module.
-    fn trouble(&self) -> impl Future<Output = insight::TroubleView> + Send {
-        async { insight::TroubleView::default() }
-    }
+    fn trouble(&self) -> impl Future<Output = insight::TroubleView> + Send;
     /// Samples a live match for this long.
-    fn profile(&self, target: &str, _time: Duration) -> impl Future<Output = Result<MatchProfile, Refusal>> + Send {
-        let message = format!("match {target} cannot be profiled here");
-        async { Err(Refusal::new(ErrorCode::MatchNotFound, message)) }
-    }
+    fn profile(&self, target: &str, time: Duration) -> impl Future<Output = Result<MatchProfile, Refusal>> + Send;
     /// The synced state of a live match.
     fn state(
         &self,
-        _target: &str,
-        _request: state::StateRequest,
-    ) -> impl Future<Output = Result<state::StateView, Refusal>> + Send {
-        async { Err(not_served().await.0) }
-    }
+        target: &str,
+        request: state::StateRequest,
+    ) -> impl Future<Output = Result<state::StateView, Refusal>> + Send;
     /// The schema of the synced state of a published module, `name` or `name@digest`.
-    fn schema(&self, _reference: &str) -> impl Future<Output = Result<serde_json::Value, Refusal>> + Send {
-        async { Err(not_served().await.0) }
-    }
+    fn schema(&self, reference: &str) -> impl Future<Output = Result<serde_json::Value, Refusal>> + Send;
     /// The schema of the packed inputs of a published module.
-    fn input_schema(&self, _reference: &str) -> impl Future<Output = Result<serde_json::Value, Refusal>> + Send {
-        async { Err(not_served().await.0) }
-    }
+    fn input_schema(&self, reference: &str) -> impl Future<Output = Result<serde_json::Value, Refusal>> + Send;
     fn end_match(&self, target: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
     fn kick(&self, target: &str, request: KickRequest) -> impl Future<Output = Result<(), Refusal>> + Send;
     /// Moves a running match to another node without ending it.
@@ -82,64 +63,42 @@ pub trait Operations: Send + Sync + 'static {
     /// Puts a match to sleep at once.
     fn sleep_match(
         &self,
-        _target: &str,
-        _request: view::SleepRequest,
-    ) -> impl Future<Output = Result<(), Refusal>> + Send {
-        async { Err(not_served().await.0) }
-    }
-    fn wake_match(&self, _target: &str) -> impl Future<Output = Result<(), Refusal>> + Send {
-        async { Err(not_served().await.0) }
-    }
+        target: &str,
+        request: view::SleepRequest,
+    ) -> impl Future<Output = Result<(), Refusal>> + Send;
+    fn wake_match(&self, target: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
     /// Has the matches of a module that sleep now upgraded when they wake.
     fn upgrade_sleeping(
         &self,
-        _request: view::UpgradeSleepingRequest,
-    ) -> impl Future<Output = Result<view::UpgradingSleeping, Refusal>> + Send {
-        async { Err(not_served().await.0) }
-    }
+        request: view::UpgradeSleepingRequest,
+    ) -> impl Future<Output = Result<view::UpgradingSleeping, Refusal>> + Send;
     /// Creates a match, also of a module that clients may not create.
     fn create_match(
         &self,
-        _request: view::CreateMatchRequest,
-    ) -> impl Future<Output = Result<view::CreatedMatch, Refusal>> + Send {
-        async { Err(not_served().await.0) }
-    }
+        request: view::CreateMatchRequest,
+    ) -> impl Future<Output = Result<view::CreatedMatch, Refusal>> + Send;
     /// Gives a match the signal `operator`. Returns after the call.
-    fn signal(&self, _target: &str, _request: view::SignalRequest) -> impl Future<Output = Result<(), Refusal>> + Send {
-        async { Err(not_served().await.0) }
-    }
+    fn signal(&self, target: &str, request: view::SignalRequest) -> impl Future<Output = Result<(), Refusal>> + Send;
     /// Makes the name of a module mean an earlier version again.
     fn roll_back_module(
         &self,
-        _name: &str,
-        _request: view::RollbackRequest,
-    ) -> impl Future<Output = Result<view::RolledBack, Refusal>> + Send {
-        async { Err(not_served().await.0) }
-    }
+        name: &str,
+        request: view::RollbackRequest,
+    ) -> impl Future<Output = Result<view::RolledBack, Refusal>> + Send;
     /// Carries out one round of evening out matches, backups and sessions.
-    fn rebalance(&self) -> impl Future<Output = Result<view::Rebalanced, Refusal>> + Send {
-        async { Ok(view::Rebalanced::default()) }
-    }
+    fn rebalance(&self) -> impl Future<Output = Result<view::Rebalanced, Refusal>> + Send;
 
     /// The service for relations, groups and notifications.
-    fn social(&self) -> Option<&Social> {
-        None
-    }
+    fn social(&self) -> Result<&Social, Refusal>;
 
     /// Acts on players for their routes.
-    fn players(&self) -> Result<&crate::players::Players, Refusal> {
-        Err(Refusal::new(ErrorCode::Unavailable, "no players are served here"))
-    }
+    fn players(&self) -> Result<&crate::players::Players, Refusal>;
 
     /// Carries out the requests about releases.
-    fn deployer(&self) -> Result<&rookery_releases::Deployer, Refusal> {
-        Err(Refusal::new(ErrorCode::Unavailable, "no releases are served here"))
-    }
+    fn deployer(&self) -> Result<&rookery_releases::Deployer, Refusal>;
 
     /// The domains of which ACME has brought no valid certificate.
-    fn uncertified_domains(&self) -> Vec<String> {
-        Vec::new()
-    }
+    fn uncertified_domains(&self) -> Vec<String>;
 
     /// Declares a node dead that will not return.
     fn forget_node(&self, name: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
@@ -149,9 +108,7 @@ pub trait Operations: Send + Sync + 'static {
     /// Removes a version of a module, `name@digest`, that no match uses.
     fn remove_module(&self, reference: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
     /// Removes a version also if whole recordings need it.
-    fn force_module_removal(&self, reference: &str) -> impl Future<Output = Result<(), Refusal>> + Send {
-        self.remove_module(reference)
-    }
+    fn force_module_removal(&self, reference: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
     /// Joins a cluster through the peer at `host:port`. Fails if it does not answer, but keeps it as a seed and retries.
     fn join_peer(&self, peer: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
     /// Orders a node to leave the cluster; `*` is the node that gets the request. Returns when the drain begins.
@@ -179,29 +136,15 @@ pub trait Operations: Send + Sync + 'static {
         expect: Option<u64>,
     ) -> impl Future<Output = Result<u64, Refusal>> + Send;
     /// The backend of games, which its routes ask directly.
-    fn backend(&self) -> Result<&Arc<Backend>, Refusal> {
-        Err(Refusal::new(ErrorCode::Unavailable, "no backend is served here"))
-    }
+    fn backend(&self) -> Result<&Arc<Backend>, Refusal>;
     /// The database, which routes ask directly where they need nothing else.
-    fn store(&self) -> Result<&rookery_store::Store, Refusal> {
-        Err(Refusal::new(ErrorCode::Unavailable, "no database is served here"))
-    }
+    fn store(&self) -> Result<&rookery_store::Store, Refusal>;
     /// Replays recordings for the routes of timelines.
-    fn timelines(&self) -> Result<&crate::timeline::Timelines, Refusal> {
-        Err(Refusal::new(ErrorCode::Unavailable, "no recordings are replayed here"))
-    }
+    fn timelines(&self) -> Result<&crate::timeline::Timelines, Refusal>;
     /// The named tokens. Without them only `ops.token` is accepted.
-    fn tokens(&self) -> Option<&Arc<Tokens>> {
-        None
-    }
+    fn tokens(&self) -> Option<&Arc<Tokens>>;
     /// The audit log. Without it requests are not recorded.
-    fn audit(&self) -> Option<&Arc<Audit>> {
-        None
-    }
-    fn queues(&self) -> impl Future<Output = Result<QueuesView, Refusal>> + Send {
-        async { Ok(QueuesView::default()) }
-    }
-    fn worlds(&self) -> impl Future<Output = Result<WorldsView, Refusal>> + Send {
-        async { Ok(WorldsView::default()) }
-    }
+    fn audit(&self) -> Option<&Arc<Audit>>;
+    fn queues(&self) -> impl Future<Output = Result<QueuesView, Refusal>> + Send;
+    fn worlds(&self) -> impl Future<Output = Result<WorldsView, Refusal>> + Send;
 }

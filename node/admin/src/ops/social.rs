@@ -12,7 +12,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::api::{Api, Class, Done, Route};
-use super::failure::{Answer, Failure, not_served};
+use super::failure::{Answer, Failure};
 use super::operations::Operations;
 use super::request::{Node, read};
 
@@ -124,13 +124,6 @@ pub(super) fn api<O: Operations>() -> Api<O> {
         )
 }
 
-async fn social<O: Operations>(node: &O) -> Result<&Social, Failure> {
-    match node.social() {
-        Some(social) => Ok(social),
-        None => Err(not_served().await),
-    }
-}
-
 async fn relations<O: Operations>(
     State(node): Node<O>,
     id: Id,
@@ -138,7 +131,7 @@ async fn relations<O: Operations>(
 ) -> Answer<RelationPage> {
     let (player, RelationsRequest { kind, limit, cursor }) = (player_id(&id?)?, listing?.0);
     let (kind, paging) = (kind.unwrap_or(RelationKind::Friend), Paging { limit, cursor });
-    Ok(Json(social(&*node).await?.relations(player, kind, paging).await?))
+    Ok(Json(node.social()?.relations(player, kind, paging).await?))
 }
 
 async fn notifications<O: Operations>(
@@ -148,28 +141,25 @@ async fn notifications<O: Operations>(
 ) -> Answer<NotificationPage> {
     let (player, NotificationsRequest { after, limit }) = (player_id(&id?)?, listing?.0);
     Ok(Json(
-        social(&*node)
-            .await?
-            .notifications(player, after.unwrap_or(0), limit)
-            .await?,
+        node.social()?.notifications(player, after.unwrap_or(0), limit).await?,
     ))
 }
 
 async fn notify<O: Operations>(State(node): Node<O>, id: Id, body: Result<Bytes, BytesRejection>) -> Answer<Notified> {
     let (player, NotifyRequest { kind, data }) = (player_id(&id?)?, read(body)?);
-    let number = social(&*node).await?.notify(player, kind, data).await?;
+    let number = node.social()?.notify(player, kind, data).await?;
     Ok(Json(Notified { number }))
 }
 
 async fn groups<O: Operations>(State(node): Node<O>, listing: Listing<GroupsRequest>) -> Answer<GroupPage> {
     let GroupsRequest { query, limit, cursor } = listing?.0;
     let (query, paging) = (query.unwrap_or_default(), Paging { limit, cursor });
-    Ok(Json(social(&*node).await?.groups(&query, paging).await?))
+    Ok(Json(node.social()?.groups(&query, paging).await?))
 }
 
 async fn group<O: Operations>(State(node): Node<O>, id: Id) -> Answer<Group> {
     let group = group_id(&id?)?;
-    Ok(Json(social(&*node).await?.group(group).await?))
+    Ok(Json(node.social()?.group(group).await?))
 }
 
 async fn members<O: Operations>(
@@ -179,8 +169,7 @@ async fn members<O: Operations>(
 ) -> Answer<RelationPage> {
     let (group, MembersRequest { limit, cursor }) = (group_id(&id?)?, listing?.0);
     Ok(Json(
-        social(&*node)
-            .await?
+        node.social()?
             .members(group, Shown::All, Paging { limit, cursor })
             .await?,
     ))
@@ -188,6 +177,6 @@ async fn members<O: Operations>(
 
 async fn delete_group<O: Operations>(State(node): Node<O>, id: Id) -> Answer<Done> {
     let group = group_id(&id?)?;
-    social(&*node).await?.delete_group(group).await?;
+    node.social()?.delete_group(group).await?;
     Ok(Json(Done {}))
 }

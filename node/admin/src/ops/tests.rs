@@ -70,6 +70,10 @@ fn known_match() -> MatchView {
     }
 }
 
+fn absent<T>() -> Result<T, Refusal> {
+    Err(Refusal::new(ErrorCode::Unavailable, "not served here"))
+}
+
 impl Operations for Node {
     fn store(&self) -> Result<&Store, Refusal> {
         let stored = self.stored.as_ref().map(|(store, _, _)| store);
@@ -311,6 +315,102 @@ impl Operations for Node {
     async fn content_delete(&self, collection: &str, key: &str, expect: Option<u64>) -> Result<u64, Refusal> {
         self.tell(format!("delete {collection}/{key} {expect:?}"));
         Ok(9)
+    }
+
+    async fn recording(&self, target: &str) -> Result<Bytes, Refusal> {
+        Err(Refusal::new(ErrorCode::MatchNotFound, target))
+    }
+
+    async fn log(&self, target: &str, _: u64) -> Result<insight::LogPage, Refusal> {
+        Err(Refusal::new(ErrorCode::MatchNotFound, target))
+    }
+
+    async fn trouble(&self) -> insight::TroubleView {
+        Default::default()
+    }
+
+    async fn profile(
+        &self,
+        target: &str,
+        _: Duration,
+    ) -> Result<rookery_protocol::peer::insight::MatchProfile, Refusal> {
+        Err(Refusal::new(ErrorCode::MatchNotFound, target))
+    }
+
+    async fn state(&self, _: &str, _: state::StateRequest) -> Result<state::StateView, Refusal> {
+        absent()
+    }
+
+    async fn schema(&self, _: &str) -> Result<serde_json::Value, Refusal> {
+        absent()
+    }
+
+    async fn input_schema(&self, _: &str) -> Result<serde_json::Value, Refusal> {
+        absent()
+    }
+
+    async fn sleep_match(&self, _: &str, _: SleepRequest) -> Result<(), Refusal> {
+        absent()
+    }
+
+    async fn wake_match(&self, _: &str) -> Result<(), Refusal> {
+        absent()
+    }
+
+    async fn upgrade_sleeping(&self, _: UpgradeSleepingRequest) -> Result<UpgradingSleeping, Refusal> {
+        absent()
+    }
+
+    async fn create_match(&self, _: CreateMatchRequest) -> Result<CreatedMatch, Refusal> {
+        absent()
+    }
+
+    async fn signal(&self, _: &str, _: SignalRequest) -> Result<(), Refusal> {
+        absent()
+    }
+
+    async fn roll_back_module(&self, _: &str, _: RollbackRequest) -> Result<RolledBack, Refusal> {
+        absent()
+    }
+
+    async fn rebalance(&self) -> Result<Rebalanced, Refusal> {
+        Ok(Default::default())
+    }
+
+    fn social(&self) -> Result<&rookery_services::social::Social, Refusal> {
+        absent()
+    }
+
+    fn players(&self) -> Result<&crate::players::Players, Refusal> {
+        absent()
+    }
+
+    fn deployer(&self) -> Result<&rookery_releases::Deployer, Refusal> {
+        absent()
+    }
+
+    fn uncertified_domains(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    async fn force_module_removal(&self, reference: &str) -> Result<(), Refusal> {
+        self.remove_module(reference).await
+    }
+
+    fn backend(&self) -> Result<&Arc<rookery_backend::Backend>, Refusal> {
+        absent()
+    }
+
+    fn timelines(&self) -> Result<&crate::timeline::Timelines, Refusal> {
+        absent()
+    }
+
+    async fn queues(&self) -> Result<QueuesView, Refusal> {
+        Ok(Default::default())
+    }
+
+    async fn worlds(&self) -> Result<WorldsView, Refusal> {
+        Ok(Default::default())
     }
 }
 

@@ -53,21 +53,7 @@ pub trait Gates: Send + Sync {
     fn name(self: Arc<Self>, player: Option<Player>, name: String) -> Passed;
 
     /// Asks both gates about a new account. Gates that write open the account themselves, so that their commit counts only with it.
-    fn open(self: Arc<Self>, applicant: Applicant) -> Decided
-    where
-        Self: 'static,
-    {
-        Box::pin(async move {
-            if applicant.is_name_chosen {
-                match Arc::clone(&self).name(None, applicant.account.name.clone()).await {
-                    Err(refusal) if refusal.code == ErrorCode::Forbidden => return Ok(Admitted::NameRefused(refusal)),
-                    passed => passed?,
-                }
-            }
-            self.sign_in(applicant.player(), applicant.method, true).await?;
-            Ok(Admitted::Passed)
-        })
-    }
+    fn open(self: Arc<Self>, applicant: Applicant) -> Decided;
 }
 
 impl Accounts {

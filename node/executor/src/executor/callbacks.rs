@@ -44,15 +44,13 @@ pub trait Callbacks: Send + Sync + 'static {
     /// Writes a state of the same moment as an image, if there is room. No result comes.
     fn save_beside(&self, save: Save);
     /// A match that is being saved may have no event before a timer that is due at this time.
-    fn keep_time_until(&self, _unix_ms: u64) {}
+    fn keep_time_until(&self, unix_ms: u64);
     /// Looks up the name that a match's mail is addressed to; the result comes by [`Executor::found`](super::Executor::found).
     fn find_match(&self, sender: MatchId, name: String);
-    /// The same for a zone that a transfer names, which is made if it is one on demand.
-    fn summon_zone(&self, sender: MatchId, name: String) {
-        self.find_match(sender, name);
-    }
+    /// Like [`Callbacks::find_match`], for the zone that a transfer names. An on-demand zone is created.
+    fn summon_zone(&self, sender: MatchId, name: String);
     /// Makes a write of a zone; the result comes by [`Executor::zone_written`](super::Executor::zone_written). A zone has one at a time.
-    fn write_zone(&self, _match_id: MatchId, _epoch: u64, _write: Arc<LogWrite>) {}
+    fn write_zone(&self, match_id: MatchId, epoch: u64, write: Arc<LogWrite>);
     /// Sends a mail message. False if the target's node is not known yet. If there is no such match,
     /// [`Executor::target_gone`](super::Executor::target_gone) is called.
     fn send_mail(&self, message: MailMessage) -> bool;
@@ -74,9 +72,9 @@ pub trait Callbacks: Send + Sync + 'static {
     );
     fn log(&self, match_id: MatchId, module: &str, level: LogLevel, line: String);
     /// The match's next lines and failed calls are those of this spectator or refused player, or nobody's again.
-    fn log_for(&self, _match_id: MatchId, _visitor: Option<PlayerId>) {}
+    fn log_for(&self, match_id: MatchId, visitor: Option<PlayerId>);
     /// The match has dropped or swallowed something.
-    fn trouble(&self, _match_id: MatchId, _module: &str, _occurrence: &Occurrence) {}
+    fn trouble(&self, match_id: MatchId, module: &str, occurrence: &Occurrence);
     /// The match is live on this node, under this tenure.
     fn match_here(&self, match_id: MatchId, tenure: Tenure, name: Option<&str>);
     /// The match is not live on this node any more.
@@ -84,19 +82,17 @@ pub trait Callbacks: Send + Sync + 'static {
     /// The match failed for good: its recording is kept for the author of the module.
     fn keep_recording(&self, match_id: MatchId, taken: MatchCapture);
     /// Whether a match that comes to this node, or to this version, is recorded whole.
-    fn is_recorded(&self, _module: &Module, _match_id: MatchId) -> bool {
-        false
-    }
+    fn is_recorded(&self, module: &Module, match_id: MatchId) -> bool;
     /// The next pieces of a whole recording. More come on [`Executor::order_recording`](super::Executor::order_recording), with each snapshot
     /// for a backup, and before the match's end is written.
-    fn recorded_piece(&self, _piece: RecordedPiece) {}
+    fn recorded_piece(&self, piece: RecordedPiece);
     /// The match has left this node. If it was recorded, its last pieces have come.
-    fn recording_ended(&self, _match_id: MatchId) {}
+    fn recording_ended(&self, match_id: MatchId);
     /// The match keeps failing after an upgrade. It rests until it is rolled back, or told to
     /// [stay](super::Executor::stay).
-    fn roll_back(&self, _match_id: MatchId) {}
+    fn roll_back(&self, match_id: MatchId);
     /// The match may [fall asleep](super::Executor::fall_asleep). It says so again if it does not.
-    fn drowsy(&self, _match_id: MatchId) {}
+    fn drowsy(&self, match_id: MatchId);
 
     /// The module could not be instantiated.
     fn not_created(&self, match_id: MatchId, module: &str, failure: &Failure);

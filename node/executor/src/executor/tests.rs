@@ -103,6 +103,28 @@ impl Callbacks for Recorder {
     fn call_failed(&self, _: MatchId, _: &str, _: &MatchFailure) {
         self.ticks.lock().push(self.ticker.events.get());
     }
+
+    fn keep_time_until(&self, _: u64) {}
+
+    fn summon_zone(&self, _: MatchId, _: String) {}
+
+    fn write_zone(&self, _: MatchId, _: u64, _: Arc<crate::room::LogWrite>) {}
+
+    fn log_for(&self, _: MatchId, _: Option<PlayerId>) {}
+
+    fn trouble(&self, _: MatchId, _: &str, _: &rookery_protocol::trouble::Occurrence) {}
+
+    fn is_recorded(&self, _: &Module, _: MatchId) -> bool {
+        false
+    }
+
+    fn recorded_piece(&self, _: RecordedPiece) {}
+
+    fn recording_ended(&self, _: MatchId) {}
+
+    fn roll_back(&self, _: MatchId) {}
+
+    fn drowsy(&self, _: MatchId) {}
 }
 
 pub(super) fn life() -> NodeLife {

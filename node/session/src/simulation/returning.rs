@@ -85,6 +85,22 @@ impl Listener for Connection {
         panic!("everybody is let in: {refusal:?}");
     }
     fn join_refused(&self, _: MatchId) {}
+
+    unused!(
+        current_name,
+        state_channel,
+        offer_packing,
+        push_state,
+        is_backed_up,
+        seated_in_public,
+        await_settlement,
+        has_aborted,
+        ask_password,
+        ask_gate,
+        enter_zone,
+        refuse_join_since,
+        end_with_last_view
+    );
 }
 
 /// A socket as its client has it, and what is on its way to the gateway.

@@ -140,6 +140,20 @@ impl Listener for Socket {
         panic!("everybody is let in: {refusal:?}");
     }
     fn join_refused(&self, _: MatchId) {}
+
+    unused!(
+        current_name,
+        offer_packing,
+        push_state,
+        is_backed_up,
+        seated_in_public,
+        await_settlement,
+        has_aborted,
+        ask_password,
+        ask_gate,
+        enter_zone,
+        refuse_join_since
+    );
 }
 
 struct Player {

@@ -63,6 +63,22 @@ impl Listener for Tab {
     }
     fn refuse_join(self: &Arc<Self>, _: MatchId, _: Option<i64>, _: Refusal) {}
     fn join_refused(&self, _: MatchId) {}
+
+    unused!(
+        current_name,
+        state_channel,
+        offer_packing,
+        push_state,
+        is_backed_up,
+        seated_in_public,
+        await_settlement,
+        has_aborted,
+        ask_password,
+        ask_gate,
+        enter_zone,
+        refuse_join_since,
+        end_with_last_view
+    );
 }
 
 struct Node {

@@ -1,14 +1,17 @@
 //! An implementation of the operators' requests that only validates them, by the rules of a real node.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use axum::body::Bytes;
 use rookery_admin::operations::read_record_cursor;
-use rookery_admin::ops::Operations;
 use rookery_admin::ops::content::PutContent;
 use rookery_admin::ops::view::{
     ClusterView, ContentPage, ContentPageRequest, ContentSummary, DrainOrdered, DrainRequest, KickRequest, MatchPage,
     MatchView, ModulesView, MoveRequest, Moved, PageRequest, Published, RecordPage, RecordRequest, UpgradeRequest,
     Upgraded,
 };
+use rookery_admin::ops::{Operations, insight, state, view};
 use rookery_config::signature::Signature;
 use rookery_hosting::modules::Publication;
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -29,6 +32,10 @@ fn node(name: &str) -> Result<NodeName, Refusal> {
 
 fn check_limit(limit: Option<u32>) {
     assert!(limit.is_some_and(|limit| (1..=1_000).contains(&limit)), "{limit:?}");
+}
+
+fn absent<T>() -> Result<T, Refusal> {
+    Err(Refusal::new(ErrorCode::Unavailable, "not served here"))
 }
 
 impl Operations for ValidatingNode {
@@ -158,5 +165,113 @@ impl Operations for ValidatingNode {
     async fn content_delete(&self, collection: &str, key: &str, expect: Option<u64>) -> Result<u64, Refusal> {
         keys::check(collection, key)?;
         Ok(expect.unwrap_or(9))
+    }
+
+    async fn recording(&self, target: &str) -> Result<Bytes, Refusal> {
+        Err(Refusal::new(ErrorCode::MatchNotFound, target))
+    }
+
+    async fn log(&self, target: &str, _: u64) -> Result<insight::LogPage, Refusal> {
+        Err(Refusal::new(ErrorCode::MatchNotFound, target))
+    }
+
+    async fn trouble(&self) -> insight::TroubleView {
+        Default::default()
+    }
+
+    async fn profile(
+        &self,
+        target: &str,
+        _: Duration,
+    ) -> Result<rookery_protocol::peer::insight::MatchProfile, Refusal> {
+        Err(Refusal::new(ErrorCode::MatchNotFound, target))
+    }
+
+    async fn state(&self, _: &str, _: state::StateRequest) -> Result<state::StateView, Refusal> {
+        absent()
+    }
+
+    async fn schema(&self, _: &str) -> Result<serde_json::Value, Refusal> {
+        absent()
+    }
+
+    async fn input_schema(&self, _: &str) -> Result<serde_json::Value, Refusal> {
+        absent()
+    }
+
+    async fn sleep_match(&self, _: &str, _: view::SleepRequest) -> Result<(), Refusal> {
+        absent()
+    }
+
+    async fn wake_match(&self, _: &str) -> Result<(), Refusal> {
+        absent()
+    }
+
+    async fn upgrade_sleeping(&self, _: view::UpgradeSleepingRequest) -> Result<view::UpgradingSleeping, Refusal> {
+        absent()
+    }
+
+    async fn create_match(&self, _: view::CreateMatchRequest) -> Result<view::CreatedMatch, Refusal> {
+        absent()
+    }
+
+    async fn signal(&self, _: &str, _: view::SignalRequest) -> Result<(), Refusal> {
+        absent()
+    }
+
+    async fn roll_back_module(&self, _: &str, _: view::RollbackRequest) -> Result<view::RolledBack, Refusal> {
+        absent()
+    }
+
+    async fn rebalance(&self) -> Result<view::Rebalanced, Refusal> {
+        Ok(Default::default())
+    }
+
+    fn social(&self) -> Result<&rookery_services::social::Social, Refusal> {
+        absent()
+    }
+
+    fn players(&self) -> Result<&rookery_admin::players::Players, Refusal> {
+        absent()
+    }
+
+    fn deployer(&self) -> Result<&rookery_releases::Deployer, Refusal> {
+        absent()
+    }
+
+    fn uncertified_domains(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    async fn force_module_removal(&self, reference: &str) -> Result<(), Refusal> {
+        self.remove_module(reference).await
+    }
+
+    fn backend(&self) -> Result<&Arc<rookery_backend::Backend>, Refusal> {
+        absent()
+    }
+
+    fn store(&self) -> Result<&rookery_store::Store, Refusal> {
+        absent()
+    }
+
+    fn timelines(&self) -> Result<&rookery_admin::timeline::Timelines, Refusal> {
+        absent()
+    }
+
+    fn tokens(&self) -> Option<&Arc<rookery_admin::tokens::Tokens>> {
+        None
+    }
+
+    fn audit(&self) -> Option<&Arc<rookery_admin::audit::Audit>> {
+        None
+    }
+
+    async fn queues(&self) -> Result<view::QueuesView, Refusal> {
+        Ok(Default::default())
+    }
+
+    async fn worlds(&self) -> Result<view::WorldsView, Refusal> {
+        Ok(Default::default())
     }
 }

@@ -636,4 +636,8 @@ impl Inbound for Inbox {
     fn broadcast(&self, from: &Peer, group: &str, bytes: Bytes) {
         self.count(format!("{}/{group}", from.node), &bytes);
     }
+
+    fn admit(&self, _: Peer) -> BoxFuture<'static, Result<(), String>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
 }

@@ -317,6 +317,19 @@ impl Gates for Strict {
     fn name(self: Arc<Self>, _: Option<Player>, name: String) -> Passed {
         passed(name != "Rude")
     }
+
+    fn open(self: Arc<Self>, applicant: Applicant) -> Decided {
+        Box::pin(async move {
+            if applicant.is_name_chosen {
+                match Arc::clone(&self).name(None, applicant.account.name.clone()).await {
+                    Err(refusal) if refusal.code == ErrorCode::Forbidden => return Ok(Admitted::NameRefused(refusal)),
+                    passed => passed?,
+                }
+            }
+            self.sign_in(applicant.player(), applicant.method, true).await?;
+            Ok(Admitted::Passed)
+        })
+    }
 }
 
 #[tokio::test]
