@@ -150,7 +150,7 @@ impl Executor {
         }
     }
 
-    /// Creates a match and applies its `start`. Nothing is sent before [`Executor::release`]. While the matches of its module have to
+    /// Creates a match and applies its `start`. Nothing is sent before [`Executor::open`]. While the matches of its module have to
     /// rest, a new match waits, five seconds at most.
     ///
     /// # Errors
@@ -185,9 +185,9 @@ impl Executor {
     }
 
     /// The match's row says `running`: the match may send.
-    pub fn release(&self, match_id: MatchId) {
+    pub fn open(&self, match_id: MatchId) {
         self.shard(match_id)
-            .push_always(Command::Control(match_id, ControlCommand::Release));
+            .push_always(Command::Control(match_id, ControlCommand::Open));
     }
 
     /// Returns when a match that was released before is listed.

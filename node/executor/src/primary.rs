@@ -161,7 +161,7 @@ pub struct Primary {
     owner: Owner<NodeLife, Changes>,
     /// The last place in the log, and the last one that is released.
     executed: u64,
-    released: u64,
+    cleared: u64,
     /// What came since the last pass. The machine takes it when it has all events, so that a snapshot is of a place in its log.
     inputs: Vec<OwnerInput>,
     caused: Vec<RoomEffect>,
@@ -205,7 +205,7 @@ impl Primary {
         Self {
             owner: machine(room, backup, 0),
             executed: 0,
-            released: 0,
+            cleared: 0,
             inputs: Vec::new(),
             caused: Vec::new(),
             effects: Vec::new(),
@@ -277,7 +277,7 @@ impl Primary {
 
     /// The events that the backup has not acknowledged.
     pub fn lag(&self) -> u64 {
-        self.executed - self.released
+        self.executed - self.cleared
     }
 
     /// Whether everything has left that the room had to send or to do.
@@ -355,7 +355,7 @@ impl Primary {
         }));
     }
 
-    /// Sends the room's changes to the backup, and takes the inputs. [`Primary::release`] follows.
+    /// Sends the room's changes to the backup, and takes the inputs. [`Primary::send_cleared`] follows.
     pub fn replicate(&mut self, pass: Pass, room: &mut Room, io: &dyn PrimaryIo) {
         let (moment, now_ms) = (pass.moment, pass.moment.now_ms);
         if self.may_wait_for_tick(now_ms, room) {
@@ -494,7 +494,7 @@ impl Primary {
                         io.send(to, Replication { match_id, epoch, body });
                     }
                 }
-                Effect::Release { up_to } => (self.released, self.held_since_ms) = (up_to, None),
+                Effect::Clear { up_to } => (self.cleared, self.held_since_ms) = (up_to, None),
                 Effect::Swap(swap) => self.swap = Some(swap),
                 Effect::ReadRow => io.ask_row(match_id, None),
                 Effect::FindBackup { except } => {
@@ -533,7 +533,7 @@ impl Primary {
     }
 
     /// Passes the frames that may leave to `send`, which returns whether the transport took them, and the effects to `out`.
-    pub fn release(
+    pub fn send_cleared(
         &mut self,
         pass: Pass,
         room: &mut Room,
@@ -543,7 +543,7 @@ impl Primary {
         if pass.is_frozen || self.awaits_first_backup() || !self.owner.may_speak(pass.moment) {
             return;
         }
-        while let Some((_, held)) = self.held.pop_front_if(|(place, _)| *place <= self.released) {
+        while let Some((_, held)) = self.held.pop_front_if(|(place, _)| *place <= self.cleared) {
             match held {
                 Held::Frame(gateway, frame) => {
                     let (stream, prev, epoch) = (frame.stream, frame.prev, room.epoch());

@@ -342,7 +342,7 @@ impl Room {
     }
 
     /// Opens the room, because the match's row says `running` under our epoch. From now on the match may send.
-    pub fn release(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
+    pub fn open(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         if self.life.is_open() {
             return;
         }

@@ -51,9 +51,9 @@ const MOVE_WITHIN: Duration = Duration::from_secs(40);
 #[boxed]
 impl Matches {
     /// Releases a match that has come from another node with the streams of these gateways, and announces it.
-    pub(super) async fn release_arrived(&self, row: &MatchRow, gateways: Vec<NodeLife>, cause: Option<MoveCause>) {
+    pub(super) async fn open_arrived(&self, row: &MatchRow, gateways: Vec<NodeLife>, cause: Option<MoveCause>) {
         self.context.store().hold(row);
-        self.executor.release(row.id);
+        self.executor.open(row.id);
         for gateway in gateways.into_iter().filter(|gateway| self.member.is_gone(gateway)) {
             self.executor.gateway_gone_for(row.id, gateway);
         }
@@ -422,7 +422,7 @@ async fn become_owner(matches: &Arc<Matches>, handover: Handover) -> Result<(), 
     };
     match swap_until_known(matches, &swap).await {
         Cas::Done => {
-            matches.release_arrived(&ours, gateways, Some(cause)).await;
+            matches.open_arrived(&ours, gateways, Some(cause)).await;
             Ok(())
         }
         Cas::Superseded(_) => {

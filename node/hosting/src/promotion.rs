@@ -109,7 +109,7 @@ impl Matches {
             let matches = Arc::clone(&self);
             async move { (matches.rebuild_copy(&mut promotion).await, promotion, mark) }
         };
-        let release = |(rebuilt, promotion, mark): (Result<OnThread, NotRebuilt>, Promotion, Mark)| {
+        let open = |(rebuilt, promotion, mark): (Result<OnThread, NotRebuilt>, Promotion, Mark)| {
             let matches = Arc::clone(&self);
             async move {
                 matches.continue_copy(promotion, rebuilt).await;
@@ -130,7 +130,7 @@ impl Matches {
         stream::iter(first)
             .chain(rebuilt)
             .boxed()
-            .for_each_concurrent(None, release)
+            .for_each_concurrent(None, open)
             .boxed()
             .await;
     }
@@ -138,7 +138,7 @@ impl Matches {
     async fn continue_copy(self: &Arc<Self>, mut promotion: Promotion, mut rebuilt: Result<OnThread, NotRebuilt>) {
         loop {
             match rebuilt {
-                Ok(rebuilt) => return self.release_copy(&promotion.row, rebuilt).await,
+                Ok(rebuilt) => return self.open_copy(&promotion.row, rebuilt).await,
                 Err(NotRebuilt::Unusable(refusal)) => {
                     tracing::error!(target = %promotion.row.id, %refusal, "a match does not continue from its copy");
                     return self.give_up_copy(&promotion.row).await;
@@ -225,14 +225,14 @@ impl Matches {
         })
     }
 
-    async fn release_copy(self: &Arc<Self>, row: &MatchRow, rebuilt: OnThread) {
+    async fn open_copy(self: &Arc<Self>, row: &MatchRow, rebuilt: OnThread) {
         let (match_id, epoch, digest) = (row.id, row.configuration.epoch, rebuilt.digest);
         if (digest != row.digest || boot_ms() > rebuilt.asked_ms + ROW_HOLDS_MS) && !self.confirm(row, digest).await {
             self.context.metrics().ownership_conflicts.inc();
             self.executor.drop_match(match_id, epoch);
             return;
         }
-        self.release_arrived(row, rebuilt.gateways, rebuilt.cause).await;
+        self.open_arrived(row, rebuilt.gateways, rebuilt.cause).await;
         // The previous owner may have become the backup only until there is another one.
         let stays = |life: &NodeLife| {
             self.member.is_member(life)

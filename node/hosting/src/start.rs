@@ -244,7 +244,7 @@ impl Matches {
         match cas {
             Cas::Done => {
                 self.context.store().hold(row);
-                self.executor().release(match_id);
+                self.executor().open(match_id);
                 if row.incarnation > 0 {
                     self.unrestored.forget(match_id);
                     // Its last owner may have woken it for an upgrade.

@@ -6,8 +6,8 @@
 pub(crate) enum Break {
     /// A backup takes appends of an owner that it has replaced. Breaks `one_owner_is_heard`.
     NoEpochCheck,
-    /// An owner releases events before its backup has them. Breaks `released_is_kept`.
-    ReleaseEarly,
+    /// An owner releases events before its backup has them. Breaks `cleared_is_kept`.
+    ClearEarly,
     /// A third node claims matches of nodes that are merely late. Breaks `one_owner_is_heard`.
     TakeOverOnSuspicion,
     /// A backup that may own the match acknowledges although its lease is over. Breaks `one_owner_is_heard`.
@@ -18,7 +18,7 @@ pub(crate) enum Break {
     RetakeWhileRebuilding,
     /// One witness is enough to end the lease of a pair. Breaks `given_up_holds_no_lease`.
     GiveUpWithoutMajority,
-    /// A backup that has requested an exchange takes further records. Breaks `released_is_kept`.
+    /// A backup that has requested an exchange takes further records. Breaks `cleared_is_kept`.
     AppendWhileExchanging,
     /// A node holds its lease for longer than the database grants it. Breaks `one_owner_is_heard`.
     HoldTooLong,

@@ -85,7 +85,7 @@ pub enum Effect<N, R> {
         last: u64,
     },
     /// What came of the events up to this one may leave.
-    Release {
+    Clear {
         up_to: u64,
     },
     /// Request this swap, and give back the row.
@@ -130,7 +130,7 @@ pub struct Owner<N, R> {
     /// The next backup.
     candidate: Option<Follower<N>>,
     log: Log<R>,
-    released: u64,
+    cleared: u64,
     keeps: Keeps,
     moving: Option<Moving<N>>,
     seek_ms: u64,
@@ -151,7 +151,7 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
             pending: None,
             candidate: None,
             log: Log::after(executed),
-            released: 0,
+            cleared: 0,
             keeps,
             moving: None,
             seek_ms: 0,
@@ -184,8 +184,8 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
         let yields = |moving: &Moving<N>| moving.yields_until_ms.is_some();
         !self.is_stopped
             && !self.moving.as_ref().is_some_and(yields)
-            && self.log.up_to() - self.released < AHEAD_EVENTS_MAX
-            && self.log.bytes_since(self.released) < AHEAD_BYTES_MAX
+            && self.log.up_to() - self.cleared < AHEAD_EVENTS_MAX
+            && self.log.bytes_since(self.cleared) < AHEAD_BYTES_MAX
     }
 
     /// Whether anything of this match may be sent, also what was released before. To be checked right before sending.
@@ -197,7 +197,7 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
 
     /// What outputs wait for that were not released; none if there are none, or they are on their way to the backup.
     pub fn waits_for(&self, moment: Moment) -> Option<WaitsFor> {
-        if self.is_stopped || self.released == self.log.up_to() {
+        if self.is_stopped || self.cleared == self.log.up_to() {
             None
         } else if !self.may_speak(moment) || self.pending.is_some() {
             Some(WaitsFor::Database)
@@ -246,7 +246,7 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
         }
         if !self.is_stopped {
             self.decide(now_ms, out);
-            self.release(moment, out);
+            self.clear(moment, out);
         }
     }
 
@@ -317,7 +317,7 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
         }
     }
 
-    fn release(&mut self, moment: Moment, out: &mut Vec<Effect<N, R>>) {
+    fn clear(&mut self, moment: Moment, out: &mut Vec<Effect<N, R>>) {
         let mut up_to = self.log.up_to();
         let mut keep_from = up_to;
         if let Some(backup) = &self.backup {
@@ -330,14 +330,14 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
                 up_to = up_to.min(candidate.has.unwrap_or(0));
             }
         }
-        if is_broken(Break::ReleaseEarly) {
+        if is_broken(Break::ClearEarly) {
             up_to = self.log.up_to();
         }
-        if up_to > self.released && self.may_speak(moment) {
-            self.released = up_to;
-            out.push(Effect::Release { up_to });
+        if up_to > self.cleared && self.may_speak(moment) {
+            self.cleared = up_to;
+            out.push(Effect::Clear { up_to });
         }
-        self.log.trim(keep_from.min(self.released));
+        self.log.trim(keep_from.min(self.cleared));
     }
 }
 

@@ -104,7 +104,7 @@ fn a_backup_that_takes_old_appends_is_found() {
 
 #[test]
 fn an_owner_that_releases_early_is_found() {
-    assert_eq!(broken_by(Break::ReleaseEarly), Some(Broken::ReleasedIsKept));
+    assert_eq!(broken_by(Break::ClearEarly), Some(Broken::ClearedIsKept));
 }
 
 /// Its row names it as an owner without a backup, so a third node may claim the match, and the owner before still hears
@@ -116,5 +116,5 @@ fn a_backup_that_acknowledges_without_its_lease_is_found() {
 
 #[test]
 fn a_backup_that_takes_records_during_an_exchange_is_found() {
-    assert_eq!(broken_by(Break::AppendWhileExchanging), Some(Broken::ReleasedIsKept));
+    assert_eq!(broken_by(Break::AppendWhileExchanging), Some(Broken::ClearedIsKept));
 }

@@ -47,7 +47,7 @@ fn whatever_fails_no_invariant_breaks() {
     let count = seeds.len() as u64;
     for seed in seeds {
         let counts = run(seed).unwrap_or_else(|broken| panic!("{broken:?} with ROOKERY_SEED={seed}"));
-        all.released += counts.released;
+        all.cleared += counts.cleared;
         all.taken_over += counts.taken_over;
         all.claimed += counts.claimed;
         all.lost += counts.lost;
@@ -71,7 +71,7 @@ fn a_backup_that_takes_old_appends_is_found() {
 
 #[test]
 fn an_owner_that_releases_early_is_found() {
-    assert_eq!(first_broken(Break::ReleaseEarly), Some(Broken::ReleasedIsKept));
+    assert_eq!(first_broken(Break::ClearEarly), Some(Broken::ClearedIsKept));
 }
 
 #[test]

@@ -33,7 +33,7 @@ pub(crate) enum Act {
         except: Option<Life>,
     },
     /// Outputs up to this event may be heard, and were not before.
-    Released {
+    Cleared {
         after: u64,
         up_to: u64,
     },
@@ -52,7 +52,7 @@ pub(crate) struct Host {
     pub(crate) backup: Option<Backup<Life, Records, Rc<Game>>>,
     /// The match itself, while this node owns it.
     pub(crate) game: Rc<Game>,
-    pub(crate) released: u64,
+    pub(crate) cleared: u64,
     pub(crate) is_compiled: bool,
     pub(crate) keeps: Keeps,
     /// A take-over waits for [`Host::rebuilt`].
@@ -68,7 +68,7 @@ impl Host {
             owner: None,
             backup: None,
             game: Rc::default(),
-            released: 0,
+            cleared: 0,
             is_compiled: true,
             keeps: Keeps::Backup,
             is_slow: false,
@@ -79,7 +79,7 @@ impl Host {
     /// Starts a match, or continues one from a saved state.
     pub(crate) fn start(&mut self, configuration: Configuration<Life>, game: Rc<Game>) {
         self.owner = Some(Owner::new(configuration, game.events(), self.keeps));
-        self.released = game.events();
+        self.cleared = game.events();
         self.rebuilding = None;
         self.game = game;
     }
@@ -130,11 +130,11 @@ impl Host {
                     self.backup = Some(Backup::for_exchange(moment.now_ms, self.me, to, epoch + 1, last, image));
                     self.step_backup(moment, backup::Input::Ready, out);
                 }
-                owner::Effect::Release { up_to } => {
-                    let after = self.released;
+                owner::Effect::Clear { up_to } => {
+                    let after = self.cleared;
                     if up_to > after {
-                        self.released = up_to;
-                        out.push(Act::Released { after, up_to });
+                        self.cleared = up_to;
+                        out.push(Act::Cleared { after, up_to });
                     }
                 }
                 owner::Effect::Swap(swap) => out.push(Act::Swap(swap)),
@@ -147,7 +147,7 @@ impl Host {
     }
 
     fn stop(&mut self) {
-        (self.owner, self.game, self.released) = (None, Rc::default(), 0);
+        (self.owner, self.game, self.cleared) = (None, Rc::default(), 0);
         self.backup.take_if(|backup| backup.is_promoted());
     }
 
@@ -181,7 +181,7 @@ impl Host {
         }
         assert_eq!(promoted.executed, game.events());
         (self.owner, self.rebuilding) = (None, Some(promoted.configuration));
-        (self.game, self.released) = (game, 0);
+        (self.game, self.cleared) = (game, 0);
         out.push(Act::TookOver {
             incarnation: promoted.incarnation,
         });

@@ -269,7 +269,7 @@ impl Simulation {
         let mut room = Room::new(game, config);
         let mut effects = Vec::new();
         room.start(0, &mut effects).unwrap();
-        room.release(0, &mut Vec::new());
+        room.open(0, &mut Vec::new());
         let gateways = ["a", "b", "c"].into_iter().zip(1u128..).map(|(name, index)| {
             let life = life(name);
             let mut link = MatchLink::new(

@@ -215,7 +215,7 @@ pub(super) enum ControlCommand {
         commits: Option<LastCommits>,
     },
     /// The match's row says `running`: the match may send.
-    Release,
+    Open,
     /// Send what waits, update the listings, and answer.
     Flush {
         reply: oneshot::Sender<()>,
@@ -329,7 +329,7 @@ pub(super) enum ParkingCommand {
     /// End the match, although it may be suspended.
     End { reason: &'static str },
     /// Release a match that was parked. One that has expired gets only these inputs and its last call.
-    Release { inputs: Vec<UpBody>, is_expired: bool },
+    Open { inputs: Vec<UpBody>, is_expired: bool },
     /// Freeze the match and answer with what it stores while it sleeps, or with what keeps it awake.
     Sleep {
         bedtime: Bedtime,

@@ -70,7 +70,7 @@ impl Executor {
     }
 
     /// Releases a match that has slept. It takes no event for `upgrade_within`, or until [`Executor::proceed`].
-    pub fn release_woken(&self, match_id: MatchId, upgrade_within: Duration, rules: Option<ZoneRules>) {
+    pub fn open_woken(&self, match_id: MatchId, upgrade_within: Duration, rules: Option<ZoneRules>) {
         self.control(
             match_id,
             ControlCommand::Parking(ParkingCommand::Wake { upgrade_within, rules }),
@@ -82,10 +82,10 @@ impl Executor {
     }
 
     /// Releases a match that was parked with these inputs. One that has expired ends before its next timer or tick.
-    pub fn release_parked(&self, match_id: MatchId, inputs: Vec<UpBody>, is_expired: bool) {
+    pub fn open_parked(&self, match_id: MatchId, inputs: Vec<UpBody>, is_expired: bool) {
         self.control(
             match_id,
-            ControlCommand::Parking(ParkingCommand::Release { inputs, is_expired }),
+            ControlCommand::Parking(ParkingCommand::Open { inputs, is_expired }),
         );
     }
 }

@@ -192,7 +192,7 @@ impl SharedThread {
             .start(&callbacks, &Fence::default(), &TaskTracker::new())
             .unwrap();
         executor.create(new_match(0, &ticker, &metrics)).await.unwrap();
-        executor.release(MatchId::from_u128(0));
+        executor.open(MatchId::from_u128(0));
         SharedThread {
             executor,
             metrics,
@@ -217,7 +217,7 @@ async fn ticks_beside(looper: Guest, failures: u64, set_off: impl FnOnce(&Execut
             .await
             .unwrap();
     }
-    (1..=LOOPERS).for_each(|number| executor.release(MatchId::from_u128(number.into())));
+    (1..=LOOPERS).for_each(|number| executor.open(MatchId::from_u128(number.into())));
     let before = thread.recorder.ticker.events.get();
     set_off(executor);
     let deadline = Instant::now() + Duration::from_secs(120);

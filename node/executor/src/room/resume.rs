@@ -250,27 +250,27 @@ impl Room {
         self.grace.lasting_hold_ms(self.game.part())
     }
 
-    /// Continues a parked match with the inputs that waited, in place of [`Room::release`].
+    /// Continues a parked match with the inputs that waited, in place of [`Room::open`].
     pub(crate) fn unpark(&mut self, now_ms: u64, inputs: &[UpBody], out: &mut Vec<RoomEffect>) {
         self.continue_hold(now_ms, Some(now_ms + SEATS_HELD_MS));
         if self.saving.schedule().is_some() {
             // The logic of a saved match may rely on this signal to notice that the wall clock has run on.
             self.life.resume(Resumption::Restored);
         }
-        self.release(now_ms, out);
+        self.open(now_ms, out);
         for input in inputs {
             self.parked_input(now_ms, input, out);
         }
     }
 
-    /// Continues a match that has slept, in place of [`Room::release`]. For `upgrade_within` it takes nothing else, unless it is told to
+    /// Continues a match that has slept, in place of [`Room::open`]. For `upgrade_within` it takes nothing else, unless it is told to
     /// [`proceed`](Room::proceed).
     pub(crate) fn wake_up(&mut self, now_ms: u64, upgrade_within: Duration, out: &mut Vec<RoomEffect>) {
         self.drowsiness.woken(now_ms);
         // The store has all that has happened so far.
         self.saving
             .postpone_until(now_ms + self.config.save_every_ms.unwrap_or_default());
-        self.release(now_ms, out);
+        self.open(now_ms, out);
         // An upgrade would wait for these answers.
         if !self.game.part().outbox().values().any(Effect::is_awaited) {
             self.throttle(now_ms, upgrade_within);

@@ -91,7 +91,7 @@ fn room_with(module: &Module, start: StartRecord) -> Room {
     let mut room = Room::new(game, config(1));
     let mut out = Vec::new();
     room.start(0, &mut out).unwrap();
-    room.release(0, &mut out);
+    room.open(0, &mut out);
     room
 }
 
@@ -181,7 +181,7 @@ fn restored(room: &mut Room) -> (Room, Vec<RoomEffect>) {
         frames(&mut next).is_empty() && out.is_empty(),
         "nothing is said before the row is ours"
     );
-    next.release(0, &mut out);
+    next.open(0, &mut out);
     (next, out)
 }
 
@@ -346,7 +346,7 @@ fn a_room_that_is_handed_over_goes_on_in_its_streams_where_they_were() {
     next.take_streams(handed.streams);
     next.load(0, Resumption::Moved, "1.0.0".into(), handed.state, &mut out)
         .unwrap();
-    next.release(0, &mut out);
+    next.open(0, &mut out);
     let told = frames(&mut next);
     let (_, frame) = told.iter().find(|(gateway, _)| *gateway == life("a").name).unwrap();
     assert_eq!((frame.epoch, frame.stream, frame.prev), (2, 1, said.last));

@@ -62,7 +62,7 @@ impl Matches {
             return Err(refusal);
         }
         self.context.store().hold(&row);
-        self.executor().release(match_id);
+        self.executor().open(match_id);
         attempt.state = State::Settled;
         self.await_beginning(&row).await?;
         Ok(match_id)

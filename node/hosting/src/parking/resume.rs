@@ -284,12 +284,12 @@ async fn resume_batch(matches: Arc<Matches>, ids: Vec<MatchId>, is_stalled: bool
     let claims = Vec::from_iter(prepared.into_iter().flatten());
     let swaps = Vec::from_iter(claims.iter().map(|claim| (claim.id, &claim.swap)));
     let (mut rows, _marks) = claim(&matches, &swaps).await?;
-    let releases = claims
+    let openings = claims
         .into_iter()
         .filter_map(|claim| Some((rows.remove(&claim.id)?, claim)));
     let matches = &matches;
-    let releases = releases.map(|(row, claim)| async move { release(matches, &row, claim).await });
-    Ok(join_all(Vec::from_iter(releases)).await.len())
+    let openings = openings.map(|(row, claim)| async move { open(matches, &row, claim).await });
+    Ok(join_all(Vec::from_iter(openings)).await.len())
 }
 
 /// The swap by which this node takes a match that has no owner, and the row after it.
@@ -416,7 +416,7 @@ async fn put_on_thread(
     Ok(inputs)
 }
 
-async fn release(matches: &Arc<Matches>, row: &MatchRow, mut claim: Claim) {
+async fn open(matches: &Arc<Matches>, row: &MatchRow, mut claim: Claim) {
     if claim.rebuilt.is_ok() && claim.rebuilt_at.elapsed() > CLAIMED_WITHIN {
         matches.executor.drop_match(row.id, row.configuration.epoch);
         loop {
@@ -439,8 +439,8 @@ async fn release(matches: &Arc<Matches>, row: &MatchRow, mut claim: Claim) {
             } else {
                 metrics.count_parkings(ParkingOutcome::Resumed, 1);
             }
-            matches.executor.release_parked(row.id, inputs, is_expired);
-            matches.release_arrived(row, Vec::new(), None).await;
+            matches.executor.open_parked(row.id, inputs, is_expired);
+            matches.open_arrived(row, Vec::new(), None).await;
         }
         Err(refusal) => {
             tracing::error!(target = %row.id, %refusal, "a match does not continue from its parked image");

@@ -312,8 +312,8 @@ async fn wake_batch(matches: Arc<Matches>, turns: Vec<Turn>, cause: Cause) {
         let upgrade_within = sleeper.upgrade.map_or(Duration::ZERO, |_| UPGRADED_WITHIN);
         let zone = row.name.as_deref().filter(|_| row.kind == MatchKind::Zone);
         let rules = zone.and_then(|name| matches.world_rules().of(name));
-        matches.executor.release_woken(row.id, upgrade_within, rules);
-        matches.release_arrived(&row, Vec::new(), None).await;
+        matches.executor.open_woken(row.id, upgrade_within, rules);
+        matches.open_arrived(&row, Vec::new(), None).await;
         matches.context.metrics().count_sleep(SleepOutcome::Woken);
         tracing::debug!(target = %row.id, ?cause, "a match has woken");
         turn.tell(Ok(()));

@@ -124,7 +124,7 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
                 let has = |event| candidate.has.is_some_and(|has| has >= event);
                 // From here on nothing is released that it lacks. Otherwise a busy match would always be ahead.
                 candidate.is_close |= has(last.saturating_sub(CLOSE_EVENTS));
-                if candidate.is_close && has(self.released) {
+                if candidate.is_close && has(self.cleared) {
                     self.swap(now_ms, out);
                 }
                 return;

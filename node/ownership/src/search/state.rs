@@ -303,9 +303,9 @@ impl State {
             self.conditions[index].seeks = step.seeks;
         }
         for act in &step.shown {
-            if let Act::Released { after, up_to } = act {
+            if let Act::Cleared { after, up_to } = act {
                 let mut heard = Heard::clone(&self.heard.value);
-                heard.release(&host.game, *after, *up_to)?;
+                heard.clear(&host.game, *after, *up_to)?;
                 self.heard = Hashed::new(heard);
             } else if let Act::TookOver { incarnation } = act {
                 self.heard.value.take_over(&host.game, *incarnation)?;

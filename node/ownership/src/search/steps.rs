@@ -121,7 +121,7 @@ fn summarize(host: Host, acts: Vec<Act>) -> Step {
             }
             Act::Swap(swap) => sent.push(Hashed::new(Sent::Swap(swap))),
             Act::FindBackup { except } => seeks = Some(except),
-            Act::Released { .. } | Act::TookOver { .. } => shown.push(act),
+            Act::Cleared { .. } | Act::TookOver { .. } => shown.push(act),
             // A node may read the row at any time.
             Act::ReadRow | Act::Stayed => {}
         }

@@ -166,10 +166,10 @@ impl World {
                         let found = owner::Input::Found(self.find_backup(name, except));
                         self.nodes[usize::from(name)].hosts[index].step_owner(moment, found, &mut acts);
                     }
-                    Act::Released { after, up_to } => {
-                        self.counts.released += up_to - after;
+                    Act::Cleared { after, up_to } => {
+                        self.counts.cleared += up_to - after;
                         let game = &self.nodes[usize::from(name)].hosts[index].game;
-                        self.heard[index].release(game, after, up_to)?;
+                        self.heard[index].clear(game, after, up_to)?;
                     }
                     Act::TookOver { incarnation } => {
                         self.counts.taken_over += 1;
@@ -355,14 +355,14 @@ impl World {
         }
         let incarnation = game.incarnation;
         if incarnation > client.incarnation {
-            let (seen, n) = (host.released, game.input_at(client.id, host.released));
+            let (seen, n) = (host.cleared, game.input_at(client.id, host.cleared));
             return Some(Told::Reset { incarnation, seen, n });
         }
         let after = client.seen;
-        (after <= host.released).then(|| Told::Outputs {
+        (after <= host.cleared).then(|| Told::Outputs {
             incarnation,
             after,
-            outputs: game.outputs_after(after, host.released).to_vec(),
+            outputs: game.outputs_after(after, host.cleared).to_vec(),
         })
     }
 

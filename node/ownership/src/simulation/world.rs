@@ -89,7 +89,7 @@ impl Eq for Due {}
 /// How often something happened, to see that the seeds are hard enough.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Counts {
-    pub(crate) released: u64,
+    pub(crate) cleared: u64,
     pub(crate) taken_over: u64,
     pub(crate) claimed: u64,
     pub(crate) lost: u64,

@@ -7,8 +7,8 @@ use super::game::{Game, Output};
 pub(crate) enum Broken {
     /// `one_owner_is_heard`
     OneOwnerIsHeard,
-    /// `released_is_kept`
-    ReleasedIsKept,
+    /// `cleared_is_kept`
+    ClearedIsKept,
     /// `outputs_follow_each_other`
     OutputsFollowEachOther,
     /// `no_healthy_match_is_written_off`
@@ -34,7 +34,7 @@ impl Heard {
     }
 
     /// An owner releases the events `after + 1 ..= up_to`.
-    pub(crate) fn release(&mut self, game: &Game, after: u64, up_to: u64) -> Result<(), Broken> {
+    pub(crate) fn clear(&mut self, game: &Game, after: u64, up_to: u64) -> Result<(), Broken> {
         if game.incarnation < self.incarnation {
             // What its backup had acknowledged before may come late, as a message may. Nothing new may come.
             let outputs = game.outputs_after(after.max(game.first), up_to);
@@ -59,14 +59,14 @@ impl Heard {
     /// A node continues the match from its copy, in this incarnation.
     pub(crate) fn take_over(&self, game: &Game, incarnation: u64) -> Result<(), Broken> {
         if game.incarnation != incarnation {
-            return Err(Broken::ReleasedIsKept);
+            return Err(Broken::ClearedIsKept);
         }
         let Some(last) = self.outputs.last().filter(|_| game.incarnation == self.incarnation) else {
             return Ok(());
         };
         match game.outputs.get(self.outputs.len() - 1) {
             Some(output) if output == last => Ok(()),
-            Some(_) | None => Err(Broken::ReleasedIsKept),
+            Some(_) | None => Err(Broken::ClearedIsKept),
         }
     }
 }

@@ -25,7 +25,7 @@ impl Asking {
         let game = Match::create(&module, StartRecord::new(MatchId::from_u128(7), &module, 1, 0)).unwrap();
         let mut room = Room::new(game, RoomConfig::of_tests(life("owner").name, 1));
         room.start(0, &mut Vec::new()).unwrap();
-        room.release(0, &mut Vec::new());
+        room.open(0, &mut Vec::new());
         let gateway = Simulation::new(1, 0).gateways.remove(0);
         let client = Arc::clone(&gateway.clients[0].0);
         let mut asking = Self { room, gateway, client };

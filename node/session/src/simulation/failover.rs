@@ -137,7 +137,7 @@ impl Pair {
             is_frozen: false,
         };
         self.primary.replicate(pass, room, &self.sent);
-        self.primary.release(pass, room, send, &mut Vec::new());
+        self.primary.send_cleared(pass, room, send, &mut Vec::new());
     }
 
     /// Has the backup take the room over, if there is one, and returns that node.
@@ -145,7 +145,7 @@ impl Pair {
         self.row.configuration.backup.as_ref()?;
         let gone = BackupInput::Gone(self.row.configuration.owner.clone());
         *room = self.step_backup(now_ms, gone).expect("the backup takes over");
-        room.release(now_ms, &mut Vec::new());
+        room.open(now_ms, &mut Vec::new());
         let next = Pair::new(now_ms, room, self.owners.clone());
         let before = std::mem::replace(self, next);
         self.modules = before.modules;

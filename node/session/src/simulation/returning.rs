@@ -161,7 +161,7 @@ impl World {
         let game = Match::create(echo(), StartRecord::new(match_id, echo(), seed, 0)).unwrap();
         let mut room = Room::new(game, RoomConfig::of_tests(owner.name.clone(), 1));
         room.start(0, &mut Vec::new()).unwrap();
-        room.release(0, &mut Vec::new());
+        room.open(0, &mut Vec::new());
         let gateway = |name| {
             let route = Route::Known {
                 owner: owner.clone(),

@@ -295,7 +295,7 @@ impl Game {
             failover::config(&life("owner"), 1),
         );
         room.start(0, &mut Vec::new()).unwrap();
-        room.release(0, &mut Vec::new());
+        room.open(0, &mut Vec::new());
         let gateways = ["a", "b", "c"].map(|name| Gateway {
             life: life(name),
             link: MatchLink::new(

@@ -342,9 +342,9 @@ impl Worker {
                     self.begin_move(slot, to, cause, reply);
                 }
             }
-            ControlCommand::Release => {
+            ControlCommand::Open => {
                 if let Some(slot) = slot {
-                    self.release(slot);
+                    self.open(slot);
                 }
             }
             ControlCommand::Saved { epoch, written } => {
@@ -620,9 +620,9 @@ impl Worker {
         self.add_room(Box::new(owned))
     }
 
-    fn release(&mut self, slot: usize) {
+    fn open(&mut self, slot: usize) {
         self.keep_replicating(slot);
-        self.finish_and_step(slot, |room, now_ms, out| room.release(now_ms, out));
+        self.finish_and_step(slot, |room, now_ms, out| room.open(now_ms, out));
         self.begin_replicating(slot);
         if self.threads.holds_seats.load(Ordering::Acquire) {
             self.hold_seats(slot);

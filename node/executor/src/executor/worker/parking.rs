@@ -78,7 +78,7 @@ impl Worker {
             ParkingCommand::End { reason } => {
                 self.step_room(slot, |room, now_ms, out| room.end_by_stop(now_ms, reason, out));
             }
-            ParkingCommand::Release { inputs, is_expired } => {
+            ParkingCommand::Open { inputs, is_expired } => {
                 self.finish_and_step(slot, |room, now_ms, out| {
                     room.unpark(now_ms, &inputs, out);
                     if is_expired {

@@ -154,7 +154,7 @@ impl Worker {
             owned.listing = None;
         }
         let (lane, mut effects) = (self.place.lane(match_id, &self.threads), Vec::new());
-        primary.release(
+        primary.send_cleared(
             pass,
             room,
             |gateway, frame| callbacks.down(lane, gateway, Down::Frame(frame)),

@@ -115,7 +115,7 @@ fn a_copy_has_the_reservations_and_what_is_left_of_the_request() {
     let modules = BTreeMap::from([(asking().digest(), asking().clone())]);
     let rebuilt = Rebuilt::new(&snapshot, [&changes], &modules).unwrap();
     let mut next = Room::rebuilt(0, rebuilt, config(2), &mut Vec::new());
-    next.release(0, &mut Vec::new());
+    next.open(0, &mut Vec::new());
     assert_eq!(next.vacancy().unwrap(), room.vacancy().unwrap());
     join(&mut next, "a", 2);
     assert_eq!(next.vacancy(), None);

@@ -66,7 +66,7 @@ fn continued(saved: SavedState) -> Vec<RoomEffect> {
     next.load(0, Resumption::Restored, "1.0.0".into(), saved.state, &mut out)
         .unwrap();
     assert!(performed(&out).is_empty(), "the row may have another epoch still");
-    next.release(0, &mut out);
+    next.open(0, &mut out);
     out
 }
 

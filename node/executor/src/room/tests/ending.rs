@@ -130,7 +130,7 @@ fn an_end_with_a_commit_waits_longer_on_a_node_that_is_far_from_the_database() {
         };
         let (mut room, mut out) = (Room::new(game, config), Vec::new());
         room.start(0, &mut out).unwrap();
-        room.release(0, &mut out);
+        room.open(0, &mut out);
         let seat = join(&mut room, "a", 1);
         input(&mut room, "a", seat, 1, None, b".");
         let is_told_at = |now_ms| {

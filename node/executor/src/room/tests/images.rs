@@ -52,7 +52,7 @@ fn a_room_goes_on_from_its_image_as_a_new_incarnation() {
     let game = Match::from_base(fragile(), part, Some(stored.image.clone())).unwrap();
     let mut next = Room::new(game, config(2));
     next.resume_from_image();
-    next.release(0, &mut Vec::new());
+    next.open(0, &mut Vec::new());
     here(&mut next, "a", 1, 1, 1);
     // A call that fails is undone from the stored image.
     assert!(failures(&input(&mut next, "a", 1, 2, None, b"!"))[0].undone);
@@ -96,7 +96,7 @@ fn images_replace_a_save_that_returns_nothing_or_is_slow() {
         start.limits.call_cpu_us = 10_000_000;
         let mut room = Room::new(Match::create(&module, start).unwrap(), config(1));
         room.start(0, &mut Vec::new()).unwrap();
-        room.release(0, &mut Vec::new());
+        room.open(0, &mut Vec::new());
         join(&mut room, "a", 1);
         let out = save_after_input(&mut room, 0);
         let has_state = out.iter().any(|effect| matches!(effect, RoomEffect::SaveBeside(_)));

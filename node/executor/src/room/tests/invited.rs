@@ -40,7 +40,7 @@ fn room() -> Room {
     let mut room = Room::new(game, RoomConfig::of_tests("owner".parse().unwrap(), 1));
     let mut out = Vec::new();
     room.start(0, &mut out).unwrap();
-    room.release(0, &mut out);
+    room.open(0, &mut out);
     room
 }
 

@@ -94,7 +94,7 @@ impl World {
                 RoomConfig::of_tests(life.name.clone(), 1),
             );
             room.start(0, &mut Vec::new()).unwrap();
-            room.release(0, &mut Vec::new());
+            room.open(0, &mut Vec::new());
             Place {
                 life,
                 room,
@@ -415,7 +415,7 @@ impl World {
         let loaded = room.load(now_ms, Resumption::Moved, "1.0.0".into(), handed.state, &mut out);
         loaded.unwrap();
         self.post.retain(|(_, to, ..)| *to != place);
-        self.step_room(place, |room, out| room.release(now_ms, out));
+        self.step_room(place, |room, out| room.open(now_ms, out));
     }
 }
 

@@ -66,7 +66,7 @@ impl Owning {
         };
         let (mut frames, mut effects) = (0, Vec::new());
         self.primary.replicate(pass, &mut self.room, &self.asked);
-        self.primary.release(
+        self.primary.send_cleared(
             pass,
             &mut self.room,
             |_, _| {
@@ -222,7 +222,7 @@ fn copied(module: &Module, inputs: &[&'static str]) -> (Room, Vec<RoomEffect>) {
     );
     let mut out = Vec::new();
     let mut next = Room::rebuilt(0, rebuilt.unwrap(), config(2), &mut out);
-    next.release(0, &mut out);
+    next.open(0, &mut out);
     assert_eq!(next.view().state_hash.unwrap(), room.view().state_hash.unwrap());
     (next, out)
 }

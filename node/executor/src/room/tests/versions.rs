@@ -137,7 +137,7 @@ impl Played {
             &mut out,
         );
         assert_eq!(next.view().state_hash.unwrap(), self.room.view().state_hash.unwrap());
-        next.release(self.now_ms, &mut out);
+        next.open(self.now_ms, &mut out);
         (next, out)
     }
 

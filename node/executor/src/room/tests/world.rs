@@ -194,7 +194,7 @@ impl World {
     fn open(&mut self, at: usize, room: Room) {
         self.zones[at].behind_ms = self.now_ms - room.game().part().now_ms();
         self.zones[at].room = Some(room);
-        self.step(at, |room, now_ms, out| room.release(now_ms, out));
+        self.step(at, |room, now_ms, out| room.open(now_ms, out));
     }
 
     /// Gives the zone a new epoch. What it had under way is refused, or its answer is lost.

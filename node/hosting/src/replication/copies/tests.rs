@@ -36,7 +36,7 @@ impl Pair {
         let game = Match::create(&module, StartRecord::new(ID, &module, 1, 0)).unwrap();
         let mut room = Room::new(game, RoomConfig::of_tests(life("owner").name, 1));
         room.start(0, &mut Vec::new()).unwrap();
-        room.release(0, &mut Vec::new());
+        room.open(0, &mut Vec::new());
         room.begin_copying();
         room.take_changes(0);
         let image = CopyImage::Received(Box::new(room.capture_room(0).unwrap().encode(FORMAT_PACKED)));

@@ -132,7 +132,7 @@ impl<'a> Play<'a> {
         self.epoch += 1;
         (self.n, self.heard, self.last, self.freezing) = (0, 0, 0, None);
         drop(self.threads.create(self.module, self.epoch));
-        self.threads.executor.release(match_id());
+        self.threads.executor.open(match_id());
         let stream = self.epoch;
         assert!(self.threads.executor.up(life(), Up { stream, ..join(NUMBER) }));
     }
@@ -286,7 +286,7 @@ fn a_match_whose_call_took_too_long_goes_on_at_the_slow_thread_and_new_ones_of_i
     let module = engine.compile(&guest.component()).unwrap();
     let mut threads = Threads::new();
     let mut created = threads.create(&module, 1);
-    threads.executor.release(match_id());
+    threads.executor.open(match_id());
     threads.home.pass();
     created.try_recv().unwrap().unwrap();
     assert!(threads.executor.up(life(), join(NUMBER)));

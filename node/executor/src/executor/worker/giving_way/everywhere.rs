@@ -158,7 +158,7 @@ impl Triplets {
             Command::Create { new, reply }
         });
         assert!(created.await.iter().all(Result::is_ok));
-        self.order(|| ControlCommand::Release);
+        self.order(|| ControlCommand::Open);
         self.tell(|number| RoomCommand::Up {
             from: life(),
             up: join(number),
@@ -220,7 +220,7 @@ impl Triplets {
         self.order(|| ControlCommand::Stay { why: data() });
         self.order(|| {
             let (inputs, is_expired) = (Vec::new(), false);
-            ControlCommand::Parking(ParkingCommand::Release { inputs, is_expired })
+            ControlCommand::Parking(ParkingCommand::Open { inputs, is_expired })
         });
         self.order(|| {
             let (upgrade_within, rules) = (Duration::ZERO, None);

@@ -37,7 +37,7 @@ async fn beside(guest: Guest) -> (Executor, Arc<Recorder>) {
             start.limits.set_cpu_us(LONG_US);
         }
         executor.create(new).await.unwrap();
-        executor.release(id(number));
+        executor.open(id(number));
     }
     (executor, recorder)
 }

@@ -50,7 +50,7 @@ impl Sleeper {
         let worker = executor.worker(Place::Home(0), callbacks, Fence::default());
         let (new, reply) = (Box::new(new_match(1, &module, &metrics)), oneshot::channel().0);
         worker.shard.push_always(Command::Create { new, reply });
-        executor.release(MATCH);
+        executor.open(MATCH);
         executor.up(life(), join(1));
         let mut sleeper = Self {
             executor,

@@ -49,7 +49,7 @@ impl Thread {
         };
         let (id, reply) = (MatchId::from_u128(1), oneshot::channel().0);
         worker.shard.push_always(Command::Create { new, reply });
-        executor.release(id);
+        executor.open(id);
         assert!(executor.up(life(), join(1)));
         let mut thread = Self {
             id,
