@@ -61,6 +61,13 @@ pub enum StoreError {
          database from before the upgrade"
     )]
     TooNew { min_build: u64, build: u64 },
+    /// Live nodes of a release before the previous one use the database, so no migration has begun.
+    #[error(
+        "nodes that are too old for a cluster with {} use this database: {nodes}. Nothing was migrated. Upgrade them to {previous} \
+         first, one release at a time, or stop them all",
+        env!("CARGO_PKG_VERSION")
+    )]
+    OutdatedNodes { nodes: String, previous: String },
 }
 
 /// Why the database did not answer.
@@ -162,6 +169,7 @@ impl StoreError {
             | Self::Damaged { .. }
             | Self::Url { .. }
             | Self::Unreachable { .. }
+            | Self::OutdatedNodes { .. }
             | Self::TooNew { .. } => None,
         }
     }
@@ -185,6 +193,7 @@ impl StoreError {
             | Self::Collision { .. }
             | Self::Url { .. }
             | Self::Unreachable { .. }
+            | Self::OutdatedNodes { .. }
             | Self::TooNew { .. } => false,
         }
     }

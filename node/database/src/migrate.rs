@@ -31,7 +31,7 @@ use super::StoreError;
 use super::sql::{Database, Row, Sql, Transaction, args, transact};
 
 /// The number of this build, which is compared with `min_build` in the database. It rises with every release that adds a migration.
-pub const BUILD: u64 = 12;
+pub const BUILD: u64 = 13;
 
 /// One migration. Its number is its position in the list, counted from 1.
 pub struct Migration {
@@ -199,6 +199,11 @@ pub const MIGRATIONS: &[Migration] = &[
     Migration {
         sql: migration!("0037_passwords"),
         min_build: 10,
+    },
+    Migration {
+        sql: migration!("0038_neighbours"),
+        // The build of 0.5.0.
+        min_build: 12,
     },
 ];
 

@@ -8,7 +8,6 @@ suite! {
     a_place_is_claimed_only_under_the_version_that_was_read,
     a_traveller_takes_their_place_along_and_a_sweep_frees_the_rest,
     a_journal_is_its_base_and_the_records_that_continue_it,
-    a_node_of_0_4_gets_no_zone_that_has_a_journal,
 }
 
 async fn zone(store: &Store, name: &str) -> MatchId {
@@ -143,31 +142,4 @@ async fn a_journal_is_its_base_and_the_records_that_continue_it(place: &Place) {
     store.finish_match(end_of(town, 1)).await.unwrap();
     assert!(store.sweep_journal().await.unwrap() && read().await.is_empty());
     assert_eq!(store.read_last_receipts(town).await.unwrap().unwrap(), "all");
-}
-
-async fn a_node_of_0_4_gets_no_zone_that_has_a_journal(place: &Place) {
-    let store = place.open().await;
-    let mut old = registration("old");
-    old.version = "0.4.0".into();
-    let old = node("old", store.register_node(&old).await.unwrap());
-    let new = node("new", register(&store, "new").await);
-    let (town, cave) = (zone(&store, "w/town").await, zone(&store, "w/cave").await);
-    store.write_zone(&piece(town, 0, 1)).await.unwrap().unwrap();
-    let swaps = async |id, owner: &NodeLife, backup: Option<&NodeLife>| {
-        let from = store.read_match(id).await.unwrap().unwrap().configuration;
-        let to = rookery_store::Configuration {
-            epoch: from.epoch + 1,
-            owner: owner.clone(),
-            backup: backup.cloned(),
-        };
-        let swap = rookery_store::Swap {
-            id,
-            from,
-            to,
-            new_incarnation: false,
-        };
-        store.swap_owner(&swap).await.unwrap() == rookery_store::Cas::Done
-    };
-    assert!(!swaps(town, &old, None).await && !swaps(town, &new, Some(&old)).await);
-    assert!(swaps(town, &new, None).await && swaps(cave, &old, None).await);
 }

@@ -11,7 +11,7 @@ use crate::StoreError;
 use crate::sql::{Sql, Transaction, args};
 
 /// The major and minor number of the release before this one.
-const PREVIOUS: (u32, u32) = (0, 4);
+const PREVIOUS: (u32, u32) = (0, 5);
 
 const LEASE_MS: u64 = Timing::DEFAULT.node.lasts_ms;
 
@@ -79,13 +79,10 @@ impl RenewalWatch {
         }
         let latest_ms = nodes.iter().map(|node| node.renewed_at_ms).max().unwrap_or(0);
         let live = nodes.iter().filter(|node| latest_ms - node.renewed_at_ms < LEASE_MS);
-        let (nodes, previous) = (listed(live), format!("{}.{}.0", PREVIOUS.0, PREVIOUS.1));
-        let problem = format!(
-            "nodes that are too old for a cluster with {} use this database: {nodes}. Nothing was migrated. Upgrade them to {previous} \
-             first, one release at a time, or stop them all",
-            env!("CARGO_PKG_VERSION")
-        );
-        Err(StoreError::Url { problem })
+        Err(StoreError::OutdatedNodes {
+            nodes: listed(live),
+            previous: format!("{}.{}.0", PREVIOUS.0, PREVIOUS.1),
+        })
     }
 }
 
@@ -96,7 +93,7 @@ mod tests {
     fn node(name: &str, renewed_at_ms: u64) -> OutdatedNode {
         OutdatedNode {
             name: name.into(),
-            version: "0.3.0".into(),
+            version: "0.4.0".into(),
             renewed_at_ms,
         }
     }
@@ -130,7 +127,7 @@ mod tests {
             watch.have_stopped(&[node("a", 5), node("b", 7)], 0).unwrap();
             let refusal = watch.have_stopped(&later, LEASE_MS).unwrap_err().to_string();
             assert!(refusal.contains(&listed(&later)), "{refusal}");
-            assert!(refusal.contains("to 0.4.0 first"), "{refusal}");
+            assert!(refusal.contains("to 0.5.0 first"), "{refusal}");
         }
     }
 }

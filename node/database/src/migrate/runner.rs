@@ -59,7 +59,7 @@ impl<'a> Runner<'a> {
         };
         // A refusal to begin says all that there is to say.
         if let Err(error) = &ended
-            && !matches!(error, StoreError::Url { .. })
+            && !matches!(error, StoreError::OutdatedNodes { .. })
         {
             if let Some(turn) = claimant.own {
                 turn.release(database).await;

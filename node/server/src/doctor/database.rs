@@ -231,6 +231,7 @@ fn find_error(error: StoreError, report: &mut Report) {
             (format!("cannot open the database at {place}: {cause}"), remedy)
         }
         StoreError::Url { .. } => (error.to_string(), "correct store.url"),
+        StoreError::OutdatedNodes { .. } => (error.to_string(), "upgrade or stop those nodes"),
         StoreError::TooNew { .. } => (
             error.to_string(),
             "run a newer version, or set store.url to another database",
