@@ -5,8 +5,6 @@
 //! 1. the address of the life's last connection, unless its operator has set one;
 //! 2. what it states in gossip (`own_address.rs`), and where this node's own dials have found it;
 //! 3. the address in its certificate, which it guessed or resolved at its start.
-//!
-//! A node of 0.4.0 states nothing, and takes every handshake for a connection, so it gets one address at a time.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -36,7 +34,6 @@ struct Entry {
     answered: Option<SocketAddr>,
     /// The addresses that are known to be its own while it is connected.
     holds: Vec<SocketAddr>,
-    awaits_greeting: bool,
     /// The owner has let it in, and has not been told to look again.
     is_admitted: bool,
     failures: u32,
@@ -55,7 +52,6 @@ impl AddressBook {
         let entry = self.enter(life, gossip_addr);
         let Some(stated) = stated else { return };
         let stated = list(stated);
-        entry.awaits_greeting = true;
         if stated != entry.stated {
             (entry.stated, entry.not_before) = (stated, Time::ZERO);
         }
@@ -71,7 +67,7 @@ impl AddressBook {
     /// The best address of a life, if it leads there from any socket.
     pub(crate) fn open_address(&self, life: &Life) -> Option<SocketAddr> {
         let (entry, best) = (self.entries.get(life)?, *self.ways(life).first()?);
-        (entry.open.contains(&best) || !entry.awaits_greeting && best == entry.gossip_addr).then_some(best)
+        entry.open.contains(&best).then_some(best)
     }
 
     /// Notes a life's new control connection, whose other end is at `addr`.
@@ -80,19 +76,14 @@ impl AddressBook {
         life: &Life,
         gossip_addr: SocketAddr,
         (addr, begun): (SocketAddr, Begun),
-        sight: Option<Sight>,
+        sight: Sight,
     ) {
-        let is_taken = self.holder(gossip_addr).is_some();
         let entry = self.enter(life, gossip_addr);
         (entry.failures, entry.not_before, entry.last_error) = (0, Time::ZERO, None);
-        (entry.awaits_greeting, entry.is_admitted) = (sight.is_some(), true);
-        match sight {
+        entry.is_admitted = true;
+        if sight.is_guess {
             // Both connections use one socket, so the data connection passes every NAT and firewall that this one has passed.
-            Some(Sight { is_guess: true, .. }) => entry.answered = Some(addr),
-            Some(_) => {}
-            // A look at its address would replace this connection.
-            None if !is_taken => put_first(&mut entry.holds, gossip_addr),
-            None => {}
+            entry.answered = Some(addr);
         }
         put_first(&mut entry.holds, addr);
         if begun == Begun::ByUs {
@@ -112,13 +103,6 @@ impl AddressBook {
     pub(crate) fn disconnected(&mut self, life: &Life) -> Vec<SocketAddr> {
         let entry = self.entries.get_mut(life);
         entry.map(|entry| std::mem::take(&mut entry.holds)).unwrap_or_default()
-    }
-
-    /// Notes where a dial for this life has met it.
-    pub(crate) fn answered(&mut self, life: &Life, addr: SocketAddr) {
-        if let Some(entry) = self.entries.get_mut(life).filter(|entry| !entry.awaits_greeting) {
-            (entry.answered, entry.failures) = (Some(addr), 0);
-        }
     }
 
     /// Notes a dial that came to nothing. `jitter` is around 1.
@@ -186,9 +170,6 @@ impl AddressBook {
                 ways.push(*addr);
             }
         }
-        if !entry.awaits_greeting && !ways.is_empty() {
-            ways = vec![ways[entry.failures as usize % ways.len()]];
-        }
         ways
     }
 
@@ -200,7 +181,6 @@ impl AddressBook {
             found: Vec::new(),
             answered: None,
             holds: Vec::new(),
-            awaits_greeting: false,
             is_admitted: false,
             failures: 0,
             not_before: Time::ZERO,
@@ -238,9 +218,9 @@ mod tests {
         }
     }
 
-    fn sight(is_guess: bool) -> Option<Sight> {
+    fn sight(is_guess: bool) -> Sight {
         let you_at = at(0);
-        Some(Sight { you_at, is_guess })
+        Sight { you_at, is_guess }
     }
 
     fn hosts(book: &AddressBook, node: &str) -> Vec<u8> {
@@ -286,14 +266,10 @@ mod tests {
     }
 
     #[test]
-    fn a_node_of_the_previous_release_gets_one_address_at_a_time() {
+    fn a_life_that_did_not_answer_is_left_alone_for_a_while() {
         let mut book = AddressBook::default();
-        book.connected(&life("a"), at(99), (at(1), Begun::ByUs), None);
-        assert_eq!(hosts(&book, "a"), [99]);
+        book.hear(&life("a"), at(1), None);
         book.failed(Time::ZERO, &life("a"), "silent".into(), 1.0);
-        assert_eq!(hosts(&book, "a"), [1]);
         assert!(book.is_backed_off(Time::ZERO, &life("a")) && !book.is_backed_off(BACKOFF_MIN, &life("a")));
-        book.answered(&life("a"), at(1));
-        assert_eq!(hosts(&book, "a"), [1]);
     }
 }

@@ -29,7 +29,7 @@ use crate::examine::EXAMINER_GENERATION;
 use crate::identity::{Identity, Life, NodeId, Peer};
 use crate::inbound::Inbound;
 use crate::latest_lives::LatestLives;
-use crate::quic::{self, ADMIT_TIMEOUT, CloseCode, Contact, DialError, Established, Kind, Offer, Quic};
+use crate::quic::{self, ADMIT_TIMEOUT, CloseCode, Contact, DialError, Established, Kind, Quic, Welcome};
 use crate::silence::Traffic;
 use crate::stats::Counters;
 use crate::suspicion::Time;
@@ -166,8 +166,6 @@ struct Active {
     begun: Begun,
     since: Instant,
     gossip: Arc<GossipQueue>,
-    /// It is a node of 0.4.0, which knows no greeting.
-    is_older: bool,
 }
 
 #[derive(Default)]
@@ -181,7 +179,6 @@ struct GossipQueue {
 pub(crate) struct Connected {
     pub(crate) number: usize,
     pub(crate) traffic: Traffic,
-    pub(crate) is_older: bool,
 }
 
 /// The address by which the gossip library knows a connected node here. The library addresses nodes by what they advertise, which may be
@@ -213,7 +210,6 @@ impl Control {
             let connected = Connected {
                 number: active.connection.stable_id(),
                 traffic: quic::traffic(&active.connection),
-                is_older: active.is_older,
             };
             (active.identity.peer.life(), connected)
         });
@@ -321,22 +317,12 @@ impl Control {
         let _guard = DialGuard::new(self, aim.clone());
         let permit = self.dial_limiter.acquire().await;
         let dialler = &self.context.dialler;
-        let _address_claim;
         let contact = match &aim {
-            Aim::Address(addr) => {
-                permit
-                    .run(self.context.quic.contact(*addr, Offer::Connection(Kind::Control)))
-                    .await
-            }
+            Aim::Address(addr) => permit.run(self.context.quic.contact(*addr, Kind::Control)).await,
             Aim::Life(life) => {
                 // The peer may have dialled this node meanwhile.
                 if let Some(active) = self.table().active(life) {
                     return Ok(active.identity.clone());
-                }
-                let ways = dialler.book().ways(life);
-                // For a node of 0.4.0 the handshake is the second step already.
-                if let [addr] = ways[..] {
-                    _address_claim = Claim::take(self, |table| &mut table.dialling, Aim::Address(addr))?;
                 }
                 permit.run(dialler.find(life, Kind::Control)).await
             }
@@ -361,19 +347,16 @@ impl Control {
     /// Makes a contact the connection to its node, unless there is one.
     async fn join(self: &Arc<Self>, contact: Contact) -> Result<Identity, DialError> {
         let (life, addr) = (contact.identity.peer.life(), quic::remote(&contact.connection));
-        let _claim;
-        if contact.awaits_greeting {
-            _claim = Claim::take(self, |table| &mut table.greeting, Aim::Life(life.clone()))?;
-            if life.generation == EXAMINER_GENERATION {
-                return Err(DialError::Failed("`rookery doctor` answers".into()));
-            }
-            if let Err(why) = self.admit(&contact.identity.peer).await {
-                return Err(self.context.quic.turn_down(contact, why).await);
-            }
-            if self.is_connected(&life) {
-                self.also_at(&life, addr);
-                return Ok(contact.identity);
-            }
+        let _claim = Claim::take(self, |table| &mut table.greeting, Aim::Life(life.clone()))?;
+        if life.generation == EXAMINER_GENERATION {
+            return Err(DialError::Failed("`rookery doctor` answers".into()));
+        }
+        if let Err(why) = self.admit(&contact.identity.peer).await {
+            return Err(self.context.quic.turn_down(contact, why).await);
+        }
+        if self.is_connected(&life) {
+            self.also_at(&life, addr);
+            return Ok(contact.identity);
         }
         let joined = self.context.quic.join(contact).await;
         if joined.as_ref().err() == Some(&DialError::Closed(CloseCode::Superseded)) {
@@ -424,9 +407,7 @@ impl Control {
     /// Whether the owner admits a peer that has dialled this node. If not, the connection is closed.
     pub(crate) async fn admits(&self, established: &Established) -> bool {
         let peer = &established.identity.peer;
-        if established.sight.is_some()
-            && let Err(why) = self.admit(peer).await
-        {
+        if let Err(why) = self.admit(peer).await {
             self.context.quic.expel(&established.connection, &peer.node, why);
             return false;
         }
@@ -435,12 +416,7 @@ impl Control {
 
     /// Asks the owner about a connected peer again. Returns whether that has ended the connection.
     pub(crate) async fn recheck(&self, node: &NodeId) -> bool {
-        let active = self
-            .table()
-            .active
-            .get(node)
-            .filter(|active| !active.is_older)
-            .map(|active| active.identity.peer.clone());
+        let active = self.table().active.get(node).map(|active| active.identity.peer.clone());
         let Some(peer) = active else {
             self.context.dialler.book().ask_again(node);
             return false;
@@ -469,7 +445,7 @@ impl Control {
 
     /// Takes a control connection that a peer began.
     pub(crate) async fn accept(self: &Arc<Self>, established: Established) {
-        let Some(welcome) = established.prepare_welcome().await else {
+        let Some(welcome) = Welcome::prepare(&established.connection).await else {
             return;
         };
         match self.adopt(&established) {
@@ -550,16 +526,12 @@ impl Control {
             begun: *begun,
             since: Instant::now(),
             gossip: queue.clone(),
-            is_older: sight.is_none(),
         };
         table.latest_lives.arrived(&life);
         let mut book = self.context.dialler.book();
         if let Some(replaced) = table.active.insert(life.node.clone(), active) {
-            // The earlier connection may have been broken, and its addresses another node's by now. A node of 0.4.0 would be dialled at
-            // them again, and each such dial replaces the connection.
-            if !replaced.is_older || replaced.identity.peer.generation != life.generation {
-                book.disconnected(&replaced.identity.peer.life());
-            }
+            // The earlier connection may have been broken, and its addresses another node's by now.
+            book.disconnected(&replaced.identity.peer.life());
             self.replaced(&replaced, life.generation);
         }
         book.connected(&life, identity.gossip_addr, (quic::remote(connection), *begun), *sight);
@@ -878,8 +850,7 @@ impl Control {
             .is_ok_and(|answer| answer[..] == [ALIVE])
     }
 
-    /// Asks `helper` to probe `life`, which a node of 0.4.0 dials at `addr`. Its replies come from [`HelperReplies::next`]; none when it cannot be asked. The caller bounds the
-    /// time.
+    /// Asks `helper` to probe `life`. Its replies come from [`HelperReplies::next`]; none when it cannot be asked. The caller bounds the time.
     pub(crate) async fn probe_through(
         self: &Arc<Self>,
         helper: &Life,
@@ -1111,7 +1082,7 @@ async fn reply(mut send: SendStream, bytes: &[u8]) {
     }
 }
 
-/// `generation|address|node`.
+/// `generation|address|node`. No receiver uses the address, but those of 0.5.0 refuse a message without it.
 pub(crate) fn encode_suspect(life: &Life, addr: SocketAddr) -> Vec<u8> {
     format!("{}|{addr}|{}", life.generation, life.node).into_bytes()
 }

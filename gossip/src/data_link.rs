@@ -43,7 +43,7 @@ use crate::frame::{Decoder, Encoder};
 use crate::identity::{Identity, Life, NodeId};
 use crate::inbound::{Channel, Inbound, LinkEvent};
 use crate::own::Own;
-use crate::quic::{self, CloseCode, DIAL_TIMEOUT, DialError, Established, Kind, Quic};
+use crate::quic::{self, CloseCode, DIAL_TIMEOUT, DialError, Established, Kind, Quic, Welcome};
 use crate::silence::Silence;
 use crate::stats::Counters;
 
@@ -193,7 +193,7 @@ impl DataLinks {
 
     /// Takes a data connection that a peer began.
     pub(crate) async fn accept(&self, established: Established) {
-        let Some(welcome) = established.prepare_welcome().await else {
+        let Some(welcome) = Welcome::prepare(&established.connection).await else {
             return;
         };
         match self.admit(&established) {

@@ -15,7 +15,7 @@ use crate::discovery::dns::Resolver;
 use crate::examine::EXAMINER_GENERATION;
 use crate::identity::{Life, Peer};
 use crate::quic::greeting::{DialBack, DialledBack};
-use crate::quic::{self, Contact, DIAL_TIMEOUT, DialError, Established, Kind, Offer, Quic};
+use crate::quic::{self, Contact, DIAL_TIMEOUT, DialError, Kind, Quic, Welcome};
 
 /// How long an address has to itself before the next one is tried beside it, as in Happy Eyeballs (RFC 8305), and how soon the last begins.
 const HEAD_START: Duration = Duration::from_millis(250);
@@ -51,20 +51,12 @@ impl Dialler {
         self.book.lock().expect("nothing panics under this lock")
     }
 
-    /// The first contact with the life's node, in whichever life it is now. A contact with a node of 0.4.0 is returned whoever that is,
-    /// because it uses the connection already.
+    /// The first contact with the life's node, in whichever life it is now.
     pub(crate) async fn find(&self, life: &Life, kind: Kind) -> Result<Contact, DialError> {
         let ways = self.book().ways(life);
         let found = timeout(FIND_TIMEOUT, self.race(life, &ways, kind)).await;
         let found = found.unwrap_or(Err(DialError::TimedOut));
-        match &found {
-            Ok(contact) if contact.identity.peer.life() == *life => {
-                self.book().answered(life, quic::remote(&contact.connection))
-            }
-            Ok(_) => {}
-            Err(error) => self.note_failure(life, &ways, error),
-        }
-        found
+        found.inspect_err(|error| self.note_failure(life, &ways, error))
     }
 
     /// Has the life left alone for a while.
@@ -78,17 +70,13 @@ impl Dialler {
         let head_start = HEAD_START.min(ALL_BEGUN_WITHIN / ways.len().max(1) as u32);
         let (mut waiting, mut under_way, mut first_error) = (ways.iter(), FuturesUnordered::new(), None);
         loop {
-            under_way.extend(
-                waiting
-                    .next()
-                    .map(|addr| self.quic.contact(*addr, Offer::Connection(kind))),
-            );
+            under_way.extend(waiting.next().map(|addr| self.quic.contact(*addr, kind)));
             let ended = tokio::select! {
                 ended = under_way.next() => ended,
                 () = sleep(head_start), if waiting.len() > 0 => continue,
             };
             let error = match ended {
-                Some(Ok(contact)) if !contact.awaits_greeting || is_node(&contact, life) => return Ok(contact),
+                Some(Ok(contact)) if is_node(&contact, life) => return Ok(contact),
                 Some(Ok(contact)) => DialError::Failed(format!("node {} answers", contact.identity.peer.node)),
                 Some(Err(error)) => error,
                 None => {
@@ -101,17 +89,13 @@ impl Dialler {
 
     /// Asks a peer to look for this node; none if it could not be asked.
     pub(crate) async fn ask_to_dial_back(&self, peer: &Life, at: DialBack) -> Option<DialledBack> {
-        let contact = self
-            .find(peer, Kind::Control)
-            .await
-            .ok()
-            .filter(|contact| contact.awaits_greeting)?;
+        let contact = self.find(peer, Kind::Control).await.ok()?;
         self.quic.ask_to_dial_back(contact, at).await.ok()
     }
 
     /// Looks for a peer where it asks, and tells it what is there.
-    pub(crate) async fn dial_back(&self, asker: Established, mut at: DialBack) {
-        let Some(welcome) = asker.prepare_welcome().await else {
+    pub(crate) async fn dial_back(&self, asker: Contact, mut at: DialBack) {
+        let Some(welcome) = Welcome::prepare(&asker.connection).await else {
             return;
         };
         if at.addr.ip().is_unspecified() {
@@ -122,7 +106,7 @@ impl Dialler {
         let mut found = None;
         let _ = timeout(DIAL_BACK_TIMEOUT, self.look_for(&asker.identity.peer, &at, &mut found)).await;
         let found = found.unwrap_or_else(|| DialledBack::Failed(DialError::TimedOut.to_string()));
-        welcome.say(Some(found)).await;
+        welcome.say(found).await;
         // Closing would drop what has not been sent yet.
         let _ = timeout(DIAL_TIMEOUT, asker.connection.closed()).await;
     }
@@ -155,11 +139,10 @@ impl Dialler {
     async fn look(&self, asker: &Peer, addr: SocketAddr) -> (SocketAddr, DialledBack) {
         let is_asker =
             |peer: &Peer| peer.node == asker.node && [EXAMINER_GENERATION, peer.generation].contains(&asker.generation);
-        let found = match self.quic.contact(addr, Offer::Look).await {
+        let found = match self.quic.contact(addr, Kind::Control).await {
             Ok(contact) if is_asker(&contact.identity.peer) => DialledBack::Reached(addr),
             Ok(contact) => DialledBack::Other(addr, contact.identity.peer.node),
             Err(DialError::Ourselves) => DialledBack::Other(addr, self.quic.local().peer.node.clone()),
-            Err(DialError::Older) => DialledBack::Older(addr),
             Err(error @ (DialError::Family(_) | DialError::FromLoopback(_))) => {
                 DialledBack::Failed(error.to_string().replace("this node", "that node"))
             }

@@ -394,7 +394,6 @@ impl Directory {
                 }
                 self.stored.withdraw(from, keys, &mut self.outgoing);
             }
-            Message::Touch(keys) => self.stored.touch(now, from, &keys, &mut self.outgoing),
             Message::Missing(keys) => {
                 for key in keys.into_iter().filter(|key| self.holder.holds(*key)) {
                     if self.rendezvous.replicas(key).contains(&from.node) {

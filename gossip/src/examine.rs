@@ -17,7 +17,7 @@ use crate::identity::{Identity, NodeId, Peer};
 use crate::listen::Listen;
 use crate::own_address::{ADVERTISE_REMEDY, unreached};
 use crate::quic::greeting::{DialBack, DialledBack};
-use crate::quic::{DialError, Offer, Quic, Trust};
+use crate::quic::{DialError, Kind, Quic, Trust};
 use crate::refusal::Refusals;
 use crate::setup;
 
@@ -46,8 +46,7 @@ pub struct Finding {
 /// What [`examine`] has found.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Examination {
-    /// Who has answered, each with the address at which it did. A process with this node's own name is among them. Nodes of 0.4.0 are
-    /// not, since they do not say who they are without taking the caller for a member.
+    /// Who has answered, each with the address at which it did. A process with this node's own name is among them.
     pub peers: Vec<Peer>,
     /// What is in order, a line each.
     pub passed: Vec<String>,
@@ -184,7 +183,7 @@ impl Examiner {
         let tried = async {
             let addresses = self.resolver.look_up(target).await.map_err(unresolved)?;
             let tried = addresses.into_iter().take(ADDRESSES_MAX).map(async |addr| {
-                let peer = match self.quic.contact(addr, Offer::Look).await {
+                let peer = match self.quic.contact(addr, Kind::Control).await {
                     Ok(contact) => Ok(contact.identity.peer),
                     // The operator knows the node's address, not the one that is dialled from.
                     Err(DialError::Family(_)) => Err(DialError::Family(self.own_addr)),
@@ -211,12 +210,11 @@ impl Examiner {
             None => (format!("port {}", at.addr.port()), INBOUND_REMEDY),
         };
         let asked = async {
-            let contact = self.quic.contact(addr, Offer::Look).await?;
+            let contact = self.quic.contact(addr, Kind::Control).await?;
             self.quic.ask_to_dial_back(contact, at).await
         };
         match asked.await {
-            // It may be this very node, before its upgrade.
-            Ok(DialledBack::Reached(at) | DialledBack::Older(at)) => Ok((node.clone(), at)),
+            Ok(DialledBack::Reached(at)) => Ok((node.clone(), at)),
             Ok(found) => Err(Finding {
                 cause: unreached(&shown, node.as_str(), &found),
                 remedy: remedy.to_owned(),
@@ -237,8 +235,7 @@ impl Examination {
             }
         };
         // A name may have records of both families, of which one is enough.
-        let answers =
-            |result: &Result<Peer, DialError>| matches!(result, Ok(_) | Err(DialError::Older | DialError::Ourselves));
+        let answers = |result: &Result<Peer, DialError>| matches!(result, Ok(_) | Err(DialError::Ourselves));
         let family_answers = |is_ipv4| {
             addresses
                 .iter()
@@ -263,7 +260,7 @@ impl Examination {
                         self.peers.push(Peer { addr, ..peer });
                     }
                 }
-                Err(error @ (DialError::Older | DialError::Ourselves)) => self.passed.push(format!("{place}: {error}")),
+                Err(error @ DialError::Ourselves) => self.passed.push(format!("{place}: {error}")),
                 Err(DialError::Family(_) | DialError::TimedOut | DialError::FromLoopback(_)) if is_spare => {}
                 Err(error) => self.findings.push(finding(place, &error)),
             }

@@ -78,7 +78,7 @@ pub trait Inbound: Send + Sync + 'static {
     /// refusal; the dialler tries again every few seconds. Without an answer within 2 s a peer is admitted, unless it
     /// bears this node's name.
     ///
-    /// It is not called for a life that has been connected before, nor for a node of 0.4.0.
+    /// It is not called for a life that has been connected before.
     fn admit(&self, peer: Peer) -> BoxFuture<'static, Result<(), String>>;
 
     /// Takes one message; called in order for each (peer, channel), and never twice for one message.

@@ -16,13 +16,13 @@ use crate::suspicion::Time;
 
 pub(crate) const STATE_KEY: &str = "st";
 pub(crate) const ADDR_KEY: &str = "addr";
-/// Where to dial the node, the best address first, separated by spaces. Nodes of 0.4.0 do not state it.
+/// Where to dial the node, the best address first, separated by spaces.
 pub(crate) const WAYS_KEY: &str = "at";
 /// The key of the addresses that lead to the node from any socket, separated by spaces.
 pub(crate) const OPEN_KEY: &str = "open";
 /// Up to which version the node understands what the mesh says to itself. A node that does not state it is of the first version.
 pub(crate) const VERSION_KEY: &str = "mv";
-/// The second version compares digests in the directory. Nodes of 0.4.0 send none to a peer that does not state it.
+/// The second version compares digests in the directory.
 pub(crate) const MESH_VERSION: u32 = 2;
 /// Facts and groups have a prefix each, so that no fact can pass for something else.
 pub(crate) const FACT_PREFIX: &str = "f/";

@@ -185,7 +185,6 @@ pub(crate) fn unreached(addr: &str, peer: &str, found: &DialledBack) -> String {
     let why = match found {
         DialledBack::Reached(_) => "it answers".to_owned(),
         DialledBack::Other(at, node) => format!("{at} leads to node {node}"),
-        DialledBack::Older(at) => format!("{at} leads to another node"),
         DialledBack::Failed(why) => why.clone(),
     };
     format!("node {peer} cannot reach this node at {addr}: {why}")

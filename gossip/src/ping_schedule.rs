@@ -43,8 +43,7 @@ pub(crate) struct Reading {
     pub(crate) heard_at: Option<Time>,
     /// Its data connection owes an acknowledgement.
     pub(crate) is_data_owed: bool,
-    /// It is suspected, or it is a node of 0.4.0, which watches no neighbour and expects gossip at full pace.
-    pub(crate) needs_alert: bool,
+    pub(crate) is_suspected: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -169,7 +168,7 @@ impl PingSchedule {
         }
         let is_overdue = overdue >= interval / 2;
         self.is_waiting |= is_overdue;
-        is_overdue || reading.needs_alert
+        is_overdue || reading.is_suspected
     }
 
     fn ping(&mut self, now: Time, readings: &[Reading], out: &mut Vec<Effect>) {

@@ -52,7 +52,7 @@ pub(crate) const ADMIT_TIMEOUT: Duration = Duration::from_secs(2);
 const GREETING_TIMEOUT: Duration = DIAL_TIMEOUT.saturating_add(ADMIT_TIMEOUT);
 
 /// Keep-alives only hold the mappings of NATs and firewalls open, the shortest of which last 30 s; `silence.rs` finds a broken connection.
-/// The acceptor waits longer, so that one end sends them. With a node of 0.4.0 its timeout of 3 s applies, and it sends one each second.
+/// The acceptor waits longer, so that one end sends them.
 const IDLE_TIMEOUT_MS: u32 = 60_000;
 const DIALLER_KEEP_ALIVE: Duration = Duration::from_secs(20);
 const ACCEPTOR_KEEP_ALIVE: Duration = Duration::from_secs(25);
@@ -90,9 +90,6 @@ const INCOMING_BYTES_TOTAL_MAX: u64 = 4 << 20;
 const ALERT_EXPIRED: u64 = 45;
 const ALERT_UNKNOWN_AUTHORITY: u64 = 48;
 
-/// The alert of an acceptor that knows none of the protocols offered (RFC 7301, 3.2).
-const ALERT_NO_PROTOCOL: u64 = 120;
-
 /// How long an acceptor that refuses a dialler leaves it to read the hello first.
 const HELLO_GRACE: Duration = Duration::from_millis(200);
 
@@ -114,20 +111,16 @@ pub(crate) enum Kind {
 impl Kind {
     pub(crate) const ALL: [Kind; 2] = [Kind::Control, Kind::Data];
 
-    /// The protocol with a greeting, and the one of 0.4.0 without.
-    pub(crate) fn protocols(self) -> [&'static [u8]; 2] {
+    /// The name of its protocol in TLS (ALPN).
+    pub(crate) fn protocol(self) -> &'static [u8] {
         match self {
-            Kind::Control => [b"rookery-control/2", b"rookery-control/1"],
-            Kind::Data => [b"rookery-data/2", b"rookery-data/1"],
+            Kind::Control => b"rookery-control/2",
+            Kind::Data => b"rookery-data/2",
         }
     }
 
-    /// Which kind a protocol is of, and whether it has a greeting.
-    fn of(protocol: &[u8]) -> Option<(Kind, bool)> {
-        let kind = Kind::ALL
-            .into_iter()
-            .find(|kind| kind.protocols().contains(&protocol))?;
-        Some((kind, kind.protocols()[0] == protocol))
+    fn of(protocol: &[u8]) -> Option<Kind> {
+        Kind::ALL.into_iter().find(|kind| kind.protocol() == protocol)
     }
 
     /// How many streams of each direction the peer may have open, those of one direction first.
@@ -147,34 +140,35 @@ pub(crate) struct Established {
     pub(crate) identity: Identity,
     pub(crate) kind: Kind,
     pub(crate) begun: Begun,
-    /// What the peer said about addresses; none from a node of 0.4.0.
-    pub(crate) sight: Option<Sight>,
+    /// What the peer said about addresses.
+    pub(crate) sight: Sight,
 }
 
-/// A handshake that this node began and that has shown who is there. That node has not let this one in yet.
+/// A handshake that has shown who is there. The dialler has not been let in yet, so dropping the contact has no effect.
 #[derive(Debug)]
 pub(crate) struct Contact {
     pub(crate) connection: quinn::Connection,
     pub(crate) identity: Identity,
-    /// The peer waits for a greeting, so the contact can be dropped without effect. A node of 0.4.0 uses the connection already.
-    pub(crate) awaits_greeting: bool,
     kind: Kind,
 }
 
-/// Whom a dial is to meet.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Offer {
-    /// Any node, for a connection of this kind.
-    Connection(Kind),
-    /// Only a node that waits for a greeting, because the dial must have no effect.
-    Look,
+impl Contact {
+    fn establish(self, begun: Begun, sight: Sight) -> Established {
+        Established {
+            connection: self.connection,
+            identity: self.identity,
+            kind: self.kind,
+            begun,
+            sight,
+        }
+    }
 }
 
 /// Who has dialled this node.
 pub(crate) enum Caller {
     Joining(Established),
     /// It wants to be dialled, and no connection.
-    Asking(Established, DialBack),
+    Asking(Contact, DialBack),
 }
 
 /// The address at the other end of a connection.
@@ -192,29 +186,26 @@ pub(crate) fn traffic(connection: &quinn::Connection) -> Traffic {
     }
 }
 
-impl Established {
-    /// Opens the acceptor's first stream, before anything else can: the dialler takes the first one for the welcome. None when the dialler
-    /// does not let us, which one of ours does at once.
-    pub(crate) async fn prepare_welcome(&self) -> Option<Welcome> {
-        let opening = timeout(DIAL_TIMEOUT, self.connection.open_uni()).await;
-        Some(Welcome(opening.ok()?.ok()?))
-    }
-}
-
 /// The first frame of an acceptor, by which it lets a dialler in.
 pub(crate) struct Welcome(quinn::SendStream);
 
 impl Welcome {
-    /// Tells the dialler that it is in. Only then does its dial succeed.
-    pub(crate) async fn let_in(self, quic: &Quic, established: &Established) {
-        self.say(established.sight.map(|_| quic.sight(&established.connection)))
-            .await;
+    /// Opens the acceptor's first stream, before anything else can: the dialler takes the first one for the welcome. None when the dialler
+    /// does not let us, which one of ours does at once.
+    pub(crate) async fn prepare(connection: &quinn::Connection) -> Option<Self> {
+        let opening = timeout(DIAL_TIMEOUT, connection.open_uni()).await;
+        Some(Self(opening.ok()?.ok()?))
     }
 
-    /// Answers a greeting, if there was one.
-    pub(crate) async fn say(mut self, reply: Option<impl Serialize>) {
+    /// Tells the dialler that it is in. Only then does its dial succeed.
+    pub(crate) async fn let_in(self, quic: &Quic, established: &Established) {
+        self.say(quic.sight(&established.connection)).await;
+    }
+
+    /// Answers a greeting.
+    pub(crate) async fn say(mut self, reply: impl Serialize) {
         let mut bytes = vec![WELCOME, WIRE_VERSION];
-        bytes.extend(reply.iter().flat_map(greeting::write));
+        bytes.extend(greeting::write(&reply));
         // An error here is one of the connection, which the task that serves it notices. A dialler that does not read the welcome
         // will not be a peer.
         let _ = timeout(DIAL_TIMEOUT, self.0.write_all(&bytes)).await;
@@ -327,28 +318,22 @@ impl Quic {
     }
 
     /// Finds out who is at `addr`.
-    pub(crate) async fn contact(&self, addr: SocketAddr, offer: Offer) -> Result<Contact, DialError> {
+    pub(crate) async fn contact(&self, addr: SocketAddr, kind: Kind) -> Result<Contact, DialError> {
         let bound = canonical(self.bound);
         if bound.is_ipv4() != addr.is_ipv4() && !(bound.is_ipv6() && bound.ip().is_unspecified()) {
             return Err(DialError::Family(bound));
         }
-        match timeout(DIAL_TIMEOUT, self.contact_unbounded(addr, offer)).await {
+        match timeout(DIAL_TIMEOUT, self.contact_unbounded(addr, kind)).await {
             Ok(contact) => contact,
             Err(_) if bound.ip().is_loopback() && !addr.ip().is_loopback() => Err(DialError::FromLoopback(bound)),
             Err(_) => Err(DialError::TimedOut),
         }
     }
 
-    async fn contact_unbounded(&self, addr: SocketAddr, offer: Offer) -> Result<Contact, DialError> {
+    async fn contact_unbounded(&self, addr: SocketAddr, kind: Kind) -> Result<Contact, DialError> {
         let failed = |error: &dyn std::fmt::Display| DialError::Failed(error.to_string());
         let credentials = self.credentials.load_full();
-        let (kind, offered) = match offer {
-            Offer::Connection(kind) => (kind, 2),
-            Offer::Look => (Kind::Control, 1),
-        };
-        let (crypto, slot) = credentials
-            .client_config(&kind.protocols()[..offered])
-            .map_err(|error| failed(&error))?;
+        let (crypto, slot) = credentials.client_config(kind).map_err(|error| failed(&error))?;
         let mut config = quinn::ClientConfig::new(Arc::new(crypto));
         config.transport_config(match kind {
             Kind::Control => self.control_transport.clone(),
@@ -388,11 +373,7 @@ impl Quic {
             CloseCode::Ourselves.close(&connection);
             return Err(DialError::Ourselves);
         }
-        let protocol = connection
-            .handshake_data()
-            .and_then(|data| data.downcast::<HandshakeData>().ok()?.protocol);
         Ok(Contact {
-            awaits_greeting: protocol.as_deref() == Some(kind.protocols()[0]),
             connection,
             identity,
             kind,
@@ -404,13 +385,7 @@ impl Quic {
         let sight = self
             .greet(&contact, &Greeting::Join(self.sight(&contact.connection)))
             .await?;
-        Ok(Established {
-            connection: contact.connection,
-            identity: contact.identity,
-            kind: contact.kind,
-            begun: Begun::ByUs,
-            sight,
-        })
+        Ok(contact.establish(Begun::ByUs, sight))
     }
 
     /// Tells the peer why it is not admitted.
@@ -447,40 +422,31 @@ impl Quic {
     /// Has the peer look for this node.
     pub(crate) async fn ask_to_dial_back(&self, contact: Contact, at: DialBack) -> Result<DialledBack, DialError> {
         match self.greet(&contact, &Greeting::DialBack(at)).await? {
-            Some(DialledBack::Failed(why)) => Ok(DialledBack::Failed(greeting::printable(&why))),
-            found => found.ok_or(DialError::Older),
+            DialledBack::Failed(why) => Ok(DialledBack::Failed(greeting::printable(&why))),
+            found => Ok(found),
         }
     }
 
-    /// Says a greeting if the peer waits for one, and returns the reply in its welcome.
-    async fn greet<R: DeserializeOwned>(&self, contact: &Contact, greeting: &Greeting) -> Result<Option<R>, DialError> {
+    /// Says a greeting, and returns the reply in the peer's welcome.
+    async fn greet<R: DeserializeOwned>(&self, contact: &Contact, greeting: &Greeting) -> Result<R, DialError> {
         let connection = &contact.connection;
         let exchange = async {
-            if contact.awaits_greeting {
-                let mut stream = connection.open_uni().await.ok()?;
-                stream.write_all(&greeting::write(greeting)).await.ok()?;
-                stream.finish().ok()?;
-            }
+            let mut stream = connection.open_uni().await.ok()?;
+            stream.write_all(&greeting::write(greeting)).await.ok()?;
+            stream.finish().ok()?;
             let mut stream = connection.accept_uni().await.ok()?;
             stream.read_to_end(greeting::LEN_MAX).await.ok()
         };
-        let within = if contact.awaits_greeting {
-            GREETING_TIMEOUT
-        } else {
-            DIAL_TIMEOUT
-        };
-        let welcome = timeout(within, exchange).await.map_err(|_| DialError::TimedOut)?;
+        let welcome = timeout(GREETING_TIMEOUT, exchange)
+            .await
+            .map_err(|_| DialError::TimedOut)?;
         if let (None, Some(reason)) = (&welcome, connection.close_reason()) {
             return Err(self.ended(&self.credentials.load(), remote(connection), reason));
         }
-        match welcome.as_deref() {
-            Some([WELCOME, _version, ..]) if !contact.awaits_greeting => return Ok(None),
-            Some([WELCOME, _version, reply @ ..]) => {
-                if let Some(reply) = greeting::read(reply) {
-                    return Ok(Some(reply));
-                }
-            }
-            _ => {}
+        if let Some([WELCOME, _version, reply @ ..]) = welcome.as_deref()
+            && let Some(reply) = greeting::read(reply)
+        {
+            return Ok(reply);
         }
         CloseCode::Malformed.close(connection);
         Err(DialError::Failed("the peer did not say welcome".into()))
@@ -535,7 +501,6 @@ impl Quic {
             _ => None,
         };
         let why = match (credentials.sort(), alert) {
-            (_, Some(ALERT_NO_PROTOCOL)) => return DialError::Older,
             (Sort::Operator, Some(ALERT_EXPIRED)) => "it has expired or is not valid yet".to_owned(),
             (Sort::Operator, Some(ALERT_UNKNOWN_AUTHORITY)) => {
                 format!("its authority {} is not believed there", credentials.fingerprint())
@@ -552,8 +517,7 @@ impl Quic {
     pub(crate) async fn accept(&self, incoming: quinn::Incoming) -> Option<Caller> {
         let from = canonical(incoming.remote_address());
         match timeout(DIAL_TIMEOUT, self.accept_unbounded(incoming)).await {
-            Ok(Ok((established, true))) => self.hear_greeting(established).await,
-            Ok(Ok((established, false))) => Some(Caller::Joining(established)),
+            Ok(Ok(contact)) => self.hear_greeting(contact).await,
             Ok(Err(Some(refusal))) => {
                 self.refusals.note(from, &refusal);
                 None
@@ -567,8 +531,8 @@ impl Quic {
     }
 
     /// None also for a dialler that only wanted to see who is here.
-    async fn hear_greeting(&self, mut established: Established) -> Option<Caller> {
-        let connection = &established.connection;
+    async fn hear_greeting(&self, contact: Contact) -> Option<Caller> {
+        let connection = &contact.connection;
         let heard = async {
             connection
                 .accept_uni()
@@ -580,11 +544,8 @@ impl Quic {
         };
         let bytes = timeout(GREETING_TIMEOUT, heard).await.ok()??;
         match greeting::read(&bytes) {
-            Some(Greeting::Join(sight)) => {
-                established.sight = Some(sight);
-                return Some(Caller::Joining(established));
-            }
-            Some(Greeting::DialBack(at)) => return Some(Caller::Asking(established, at)),
+            Some(Greeting::Join(sight)) => return Some(Caller::Joining(contact.establish(Begun::ByThem, sight))),
+            Some(Greeting::DialBack(at)) => return Some(Caller::Asking(contact, at)),
             Some(Greeting::Refuse(why)) => {
                 let why = greeting::printable(&why);
                 self.refusals
@@ -596,8 +557,7 @@ impl Quic {
         None
     }
 
-    /// Returns the connection, and whether the dialler will greet.
-    async fn accept_unbounded(&self, incoming: quinn::Incoming) -> Result<(Established, bool), Option<Refusal>> {
+    async fn accept_unbounded(&self, incoming: quinn::Incoming) -> Result<Contact, Option<Refusal>> {
         let from = canonical(incoming.remote_address());
         let credentials = self.credentials.load_full();
         let mut connecting = incoming
@@ -636,7 +596,7 @@ impl Quic {
                 return Err(None);
             }
         };
-        let Some((kind, greets)) = kind else {
+        let Some(kind) = kind else {
             CloseCode::Malformed.close(&connection);
             return Err(None);
         };
@@ -647,14 +607,11 @@ impl Quic {
         let (uni, bidi) = kind.streams_max();
         connection.set_max_concurrent_uni_streams(uni);
         connection.set_max_concurrent_bi_streams(bidi);
-        let established = Established {
+        Ok(Contact {
             connection,
             identity,
             kind,
-            begun: Begun::ByThem,
-            sight: None,
-        };
-        Ok((established, greets))
+        })
     }
 
     /// Why a handshake that somebody began came to nothing; none when it was the network's fault.

@@ -38,7 +38,7 @@ pub(crate) fn certificates(
     )))
 }
 
-/// The advertised address as this machine resolves it, for the certificate and for gossip. Nodes of 0.4.0 dial no other.
+/// The advertised address as this machine resolves it, for the certificate and for gossip.
 pub(crate) async fn resolve_advertised(advertise: &str, bound: SocketAddr) -> Result<SocketAddr, AdvertiseError> {
     let addr = || advertise.to_owned();
     let host_and_port = advertise

@@ -10,7 +10,7 @@ use quinn::Connection;
 use super::*;
 use crate::config::{Limits, Profile};
 use crate::inbound::{BoxFuture, LinkEvent};
-use crate::quic::{Offer, Trust};
+use crate::quic::Trust;
 use crate::secret::Secret;
 
 struct Nobody;
@@ -131,7 +131,7 @@ impl Meeting {
         };
         let refusals = Refusals::new(Arc::default());
         let foe = Quic::new(theirs.into(), trust, "hostile", (identity, false), refusals).unwrap();
-        let contact = foe.contact(our_addr, Offer::Connection(Kind::Control)).await.unwrap();
+        let contact = foe.contact(our_addr, Kind::Control).await.unwrap();
         let connection = foe.join(contact).await.unwrap().connection;
         let meeting = Self {
             node,

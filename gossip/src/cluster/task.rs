@@ -316,8 +316,7 @@ impl Task {
                 connection: connection.map(|connected| (connected.number, connected.traffic)),
                 heard_at: self.suspicion.heard_at(&life),
                 is_data_owed: shared.links.look(&life.node, ran),
-                needs_alert: connection.is_some_and(|connected| connected.is_older)
-                    || self.suspicion.suspected(&life).is_some(),
+                is_suspected: self.suspicion.suspected(&life).is_some(),
                 life,
             }
         };
@@ -347,13 +346,7 @@ impl Task {
         if !self.own_address.is_check_due(now) {
             return;
         }
-        let able = self
-            .shared
-            .control
-            .connected()
-            .into_iter()
-            .filter(|(_, connected)| !connected.is_older);
-        let Some((peer, _)) = able.choose(&mut rand::rng()) else {
+        let Some(peer) = self.shared.control.connected().into_keys().choose(&mut rand::rng()) else {
             return;
         };
         self.own_address.begin_check();
@@ -387,16 +380,15 @@ impl Task {
     fn connected(&mut self, established: Established) {
         let node = established.identity.peer.node.clone();
         self.view(view::Input::Connected(established.identity));
-        if let Some(sight) = established.sight {
-            let is_direct = self.own_address.is_guess() && self.shared.quic.is_own(sight.you_at);
-            self.with_own_address(|own, now| {
-                own.met(now, sight.you_at, established.begun);
-                if is_direct {
-                    own.note_direct(sight.you_at);
-                }
-            });
-            self.check_own_address();
-        }
+        let sight = established.sight;
+        let is_direct = self.own_address.is_guess() && self.shared.quic.is_own(sight.you_at);
+        self.with_own_address(|own, now| {
+            own.met(now, sight.you_at, established.begun);
+            if is_direct {
+                own.note_direct(sight.you_at);
+            }
+        });
+        self.check_own_address();
         self.gossip.exchange_with(control::handle(&node));
     }
 
@@ -871,8 +863,8 @@ impl Task {
         let has_gossiped =
             self.view.is_alone() || self.view.present().any(|(life, _)| !self.view.lacks_statement(&life));
         let advertised = match self.own_address.verdict() {
-            // A node of 0.4.0 cannot be asked.
-            Verdict::Unknown if connected.values().all(|connected| connected.is_older) => &Verdict::Fine,
+            // There is nobody to ask.
+            Verdict::Unknown if connected.is_empty() => &Verdict::Fine,
             verdict => verdict,
         };
         let reach = if has_gossiped {

@@ -85,10 +85,7 @@ pub enum Message {
     Put(Vec<Put>),
     /// From a holder to a replica: these are gone, up to that version.
     Withdraw(Vec<(Key, u64)>),
-    /// From a holder to a replica: these still hold, with that version. Only a node of 0.4.0 sends it, until gossip has brought it the
-    /// replica's version of the mesh.
-    Touch(Vec<(Key, u64)>),
-    /// From a replica to a holder: these were touched and are not here: send them.
+    /// From a replica to a holder: these were in a [`Stand`] and are not here: send them.
     Missing(Vec<Key>),
     /// To a replica: send me the entries of these keys, now and at each change.
     Watch(Vec<Key>),

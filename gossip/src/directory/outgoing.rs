@@ -163,8 +163,6 @@ impl Unsent {
                 let latest = self.withdrawn.entry(*key).or_insert(*version);
                 *latest = (*latest).max(*version);
             }),
-            // This node sends none.
-            Message::Touch(_) => {}
             Message::Missing(keys) => keys.iter().for_each(|key| self.missing(*key)),
             Message::Watch(keys) => keys.iter().for_each(|key| {
                 if !self.unwatches.contains(key) {

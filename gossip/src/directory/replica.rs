@@ -236,7 +236,7 @@ impl ReplicaTable {
         }
     }
 
-    pub(super) fn touch(&mut self, now: Time, from: &Life, keys: &[(Key, u64)], outgoing: &mut Outgoing) {
+    fn touch(&mut self, now: Time, from: &Life, keys: &[(Key, u64)], outgoing: &mut Outgoing) {
         for (key, version) in keys {
             let held = self.table.get_mut(key).and_then(|kept| kept.of_mut(&from.node));
             match held {

@@ -471,18 +471,6 @@ fn entries_that_nobody_touches_stand_while_the_digests_agree() {
 }
 
 #[test]
-fn an_entry_that_its_holder_touches_stands_without_digests() {
-    let (mut a, mut b) = pair();
-    for name in ["touched", "other"] {
-        a.hold(Time::ZERO, key(name), 1, bytes("v"));
-    }
-    carry(Time::ZERO, &mut a, &mut b);
-    b.message(REFRESH, &life("a", 1), Message::Touch(vec![(key("touched"), 1)]));
-    let kept = ["touched", "other"].map(|name| b.kept(ENTRY_TTL + WAKE_EVERY, key(name)).len());
-    assert_eq!(kept, [1, 0]);
-}
-
-#[test]
 fn a_lost_put_and_a_lost_withdrawal_are_repaired_by_naming_their_buckets_only() {
     let (mut a, mut b) = pair();
     for index in 0..1_000 {
@@ -1004,7 +992,7 @@ proptest! {
         prop_assert!(!directory.has_messages());
         let said: usize = messages.iter().map(|(_, message)| match message {
             Message::Put(puts) => puts.len(),
-            Message::Withdraw(keys) | Message::Touch(keys) => keys.len(),
+            Message::Withdraw(keys) => keys.len(),
             Message::Missing(keys) | Message::Watch(keys) | Message::Unwatch(keys) => keys.len(),
             Message::Changed(states) | Message::Forward(states) => states.len(),
             Message::ForwardWatch(watches) => watches.len(),

@@ -83,7 +83,7 @@ impl World {
             connection: Some((0, self.traffic[node][other])),
             heard_at: None,
             is_data_owed: false,
-            needs_alert: false,
+            is_suspected: false,
         };
         let (readings, mut effects): (Vec<_>, _) = (others.map(reading).collect(), Vec::new());
         self.ping_schedules[node].wake(self.now, &readings, &mut effects);
@@ -170,7 +170,7 @@ fn a_peer_without_a_connection_is_doubted_only_when_its_heartbeats_stop() {
             connection: None,
             heard_at: Some(Duration::from_secs(20).min(*now)),
             is_data_owed: false,
-            needs_alert: false,
+            is_suspected: false,
         };
         let mut effects = Vec::new();
         ping_schedule.wake(*now, &[reading], &mut effects);

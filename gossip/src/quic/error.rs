@@ -98,9 +98,6 @@ pub(crate) enum DialError {
     FromLoopback(SocketAddr),
     #[error("this node listens on {0}, and cannot send to the other IP family")]
     Family(SocketAddr),
-    /// The peer knows no greeting, and nothing else was offered.
-    #[error("a node of release 0.4.0 answers")]
-    Older,
     #[error("another dial to that address is under way")]
     UnderWay,
 }
@@ -116,11 +113,7 @@ impl DialError {
             DialError::FromLoopback(_) | DialError::Family(_) => {
                 Some("set listen.peer to [::] and its port, which is every address of both families")
             }
-            DialError::Ourselves
-            | DialError::Closed(_)
-            | DialError::Failed(_)
-            | DialError::Older
-            | DialError::UnderWay => None,
+            DialError::Ourselves | DialError::Closed(_) | DialError::Failed(_) | DialError::UnderWay => None,
         }
     }
 

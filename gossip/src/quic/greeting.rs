@@ -3,8 +3,7 @@
 //! An acceptor does nothing with a connection until it is greeted. So a dialler may try several addresses at once, see from the
 //! handshakes who is there, and greet on one connection alone. Both ends also learn at which address the other one has them.
 //!
-//! Nodes of 0.4.0 neither greet nor wait for a greeting; the protocol that TLS agrees on tells which sort a peer is. Fields are only
-//! added, and unknown ones are ignored.
+//! Fields are only added, and unknown ones are ignored.
 
 use std::net::SocketAddr;
 
@@ -55,8 +54,6 @@ pub(crate) enum DialledBack {
     Reached(SocketAddr),
     /// Another node.
     Other(SocketAddr, NodeId),
-    /// A node of 0.4.0, which does not say which one it is.
-    Older(SocketAddr),
     /// Nothing, and why.
     Failed(String),
 }

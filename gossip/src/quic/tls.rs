@@ -192,7 +192,7 @@ impl Credentials {
             .with_protocol_versions(&[&rustls::version::TLS13])?
             .with_client_cert_verifier(clients)
             .with_cert_resolver(self.shown.clone());
-        config.alpn_protocols = Kind::ALL.into_iter().flat_map(Kind::protocols).map(Vec::from).collect();
+        config.alpn_protocols = Kind::ALL.into_iter().map(Kind::protocol).map(Vec::from).collect();
         // No resumption and no early data: every connection shows the peer's certificate again.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
@@ -201,7 +201,7 @@ impl Credentials {
     }
 
     /// A configuration for one dial, and the slot in which its check leaves what it found.
-    pub(crate) fn client_config(&self, protocols: &[&[u8]]) -> Result<(QuicClientConfig, MistrustSlot), BoxError> {
+    pub(crate) fn client_config(&self, kind: Kind) -> Result<(QuicClientConfig, MistrustSlot), BoxError> {
         let slot = MistrustSlot::default();
         let verifier = PeerVerifier {
             provider: self.provider.clone(),
@@ -214,7 +214,7 @@ impl Credentials {
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier))
             .with_client_cert_resolver(self.shown.clone());
-        config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
+        config.alpn_protocols = vec![kind.protocol().into()];
         config.resumption = Resumption::disabled();
         config.enable_early_data = false;
         Ok((QuicClientConfig::try_from(config)?, slot))

@@ -18,8 +18,8 @@ use tokio::time::timeout;
 use crate::harness::{Node, NodeOptions, ONE, eventually, log, number, secret};
 use crate::refusals::Gullible;
 
-const CONTROL: &str = "rookery-control/1";
-const DATA: &str = "rookery-data/1";
+const CONTROL: &str = "rookery-control/2";
+const DATA: &str = "rookery-data/2";
 
 /// First bytes of streams and datagrams, as a node writes them.
 const TAG_GOSSIP: u8 = 2;
@@ -106,10 +106,14 @@ impl Holder {
         let mut config = quinn::ClientConfig::new(Arc::new(QuicClientConfig::try_from(tls).unwrap()));
         config.transport_config(Arc::new(transport));
         let server_name = format!("{}.rookery.internal", self.secret.fingerprint());
-        let connecting = self
-            .endpoint
-            .connect_with(config, to.addr().parse().unwrap(), &server_name);
-        connecting.unwrap().await.map_err(|error| error.to_string())
+        let addr = to.addr().parse().unwrap();
+        let connecting = self.endpoint.connect_with(config, addr, &server_name);
+        let connection = connecting.unwrap().await.map_err(|error| error.to_string())?;
+        // A node that refuses the certificate may have closed the connection already.
+        if let Ok(mut stream) = connection.open_uni().await {
+            let _ = stream.write_all(&greeting(addr)).await;
+        }
+        Ok(connection)
     }
 
     /// Connects and waits until it is in.
@@ -130,6 +134,12 @@ impl Holder {
         assert_eq!(welcome[0], 1);
         connection
     }
+}
+
+/// The greeting that asks the node at this address to be let in.
+fn greeting(you_at: SocketAddr) -> Vec<u8> {
+    let you_at = rmp_serde::to_vec_named(&you_at).unwrap();
+    [&b"\x81\xa4Join\x82\xa6you_at"[..], &you_at, b"\xa8is_guess\xc2"].concat()
 }
 
 /// Keeps its connections alive, as a peer does.

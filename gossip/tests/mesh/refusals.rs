@@ -241,7 +241,7 @@ async fn a_client_without_our_certificate_is_refused_and_never_a_member() {
         )
         .await;
         let addr = node.addr().parse().unwrap();
-        let stranger = Stranger::new("rookery-control/1", with_certificate);
+        let stranger = Stranger::new("rookery-control/2", with_certificate);
         let from = stranger.endpoint.local_addr().unwrap();
         let line = format!("peer refused: no certificate of this cluster, from {from}");
         // It may even know our fingerprint, which is no secret.

@@ -229,7 +229,7 @@ async fn visit(node: SocketAddr, with_certificate: bool) -> String {
     } else {
         builder.with_no_client_auth()
     };
-    tls.alpn_protocols = vec![b"rookery-control/1".to_vec()];
+    tls.alpn_protocols = vec![b"rookery-control/2".to_vec()];
     let config = quinn::ClientConfig::new(Arc::new(QuicClientConfig::try_from(tls).unwrap()));
     let endpoint = quinn::Endpoint::client("127.0.0.1:0".parse().unwrap()).unwrap();
     // In TLS 1.3 a dial may succeed before the server has seen the client's certificate.
