@@ -154,24 +154,16 @@ pub struct JoinRequest {
     /// The player was transferred to this match: their seat exists already, or will in a moment, and they take no new one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_following: bool,
-    /// When the client asked. A gateway that sends this takes the attachment number that the owner assigns, and understands
-    /// [`Item::Contested`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub asked: Option<Asked>,
+    /// When the client asked.
+    pub asked: Asked,
     /// The client was in the match before. The answer has [`Joined::since`] if all that it has missed is still kept.
     ///
     /// [`Joined::since`]: crate::output::Joined::since
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub returning: Option<Returning>,
-    /// The gateway understands [`Item::Step`] and [`Item::Snapshot`]. Others get no seat in a match with synced state.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub syncs: bool,
-    /// What the module's gate `join` has said. Owners of 0.4.0 take a join without it for one of an earlier release.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub gate: Option<admission::GateVerdict>,
-    /// Owners of 0.4.0 take a join without it for one of an earlier release.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub terms: Option<admission::JoinTerms>,
+    /// What the module's gate `join` has said.
+    pub gate: admission::GateVerdict,
+    pub terms: admission::JoinTerms,
 }
 
 /// What a client that comes back has of the match.
@@ -326,7 +318,7 @@ pub enum Item {
     Resend { seat: Seat, n: u64 },
     /// The join `req` was refused.
     Refused { req: u64, refusal: Refusal },
-    /// The player whom the join `req` follows has come back, because their transfer was refused. Not for gateways of 0.4.0.
+    /// The player whom the join `req` follows has come back, because their transfer was refused.
     Returned { req: u64, reason: String },
     /// The join `req` would take a new seat. The gateway calls the module's gate `join`, and asks again with its verdict.
     AskGate {
@@ -475,12 +467,8 @@ pub enum PeerRequest {
     Drain { deadline_ms: u64 },
     /// Lines of a `dm:` channel whose players may be connected to the receiver. Answered when the lines are queued for them. May be repeated.
     Lines { channel: String, lines: Vec<ChatLine> },
-    /// Which of these zones the receiver runs, how many players are in each, and whether this player is.
-    Zones {
-        targets: Vec<MatchId>,
-        #[serde(default)]
-        player: Option<PlayerId>,
-    },
+    /// Which of these zones the receiver runs, and how many players are in each.
+    Zones { targets: Vec<MatchId> },
     /// Whether this player has a seat in a match that the receiver runs, or where they were transferred from there.
     Standing { target: MatchId, player: PlayerId },
     /// The seats that these players have in the receiver's matches.
@@ -735,9 +723,6 @@ pub struct PresenceFact {
     pub target: Option<MatchId>,
     #[serde(rename = "j", default)]
     pub target_at: u64,
-    /// Set with every `target`, because nodes of 0.4.0 show none without it.
-    #[serde(rename = "p", default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_target_public: bool,
 }
 
 /// What a node reports of itself.
@@ -814,9 +799,6 @@ pub struct ZonesHere {
 pub struct ZoneHere {
     pub target: MatchId,
     pub players: u32,
-    /// Whether the player of the request has a seat in it.
-    #[serde(default)]
-    pub seated: bool,
 }
 
 /// A match as operators see it.

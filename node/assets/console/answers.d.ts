@@ -18,7 +18,7 @@ declare namespace Api {
 
   type Partial = { unanswered?: string[]; without_store?: boolean };
   type Left = { match: string; why: string | null; stuck: boolean };
-  type Ordered = { matches: number; behind?: number; left?: Left[] };
+  type Ordered = { matches: number; behind: number; left?: Left[] };
   type Affected = { module: string; count: number; example: string; why: string };
   type ClusterNode = {
     name: string;

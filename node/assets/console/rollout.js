@@ -92,7 +92,7 @@ export class Rollout {
   }
 
   /** @param {Api.Ordered} ordered What the rows say. */
-  #note({ matches, behind = 0, left = [] }) {
+  #note({ matches, behind, left = [] }) {
     const open = left.filter(({ match }) => !this.failed.has(match) && !this.#over.has(match));
     this.sleeping = matches;
     this.behind = behind - left.length + open.length;

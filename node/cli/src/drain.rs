@@ -88,7 +88,6 @@ impl Drain {
             }
             std::thread::sleep(CHECK_EVERY);
         }
-        // A node of an earlier release says nothing of its stop.
         let lost = match stop {
             Some(StopView { done: false, .. }) => bail!(
                 "{node} has ended without saying what became of its matches: it was killed, or got a second signal. \

@@ -97,12 +97,12 @@ impl List {
         let client = self.ops.client()?;
         let list = |which, most| fetch(&client, MATCHES, (self.module.as_deref(), Some(which)), most);
         let mut page = list(self.sleeping.as_deref().unwrap_or("none"), self.limit)?;
-        // Sleepers come last, or they would hide the matches that run. A node of 0.4.0 lists those again.
+        // Sleepers come last, or they would hide the matches that run. One that has just fallen asleep is in both lists.
         if self.sleeping.is_none() && page.cursor.is_none() {
             let mut asleep = list("only", (self.limit - page.matches.len()).max(1))?;
             asleep
                 .matches
-                .retain(|found| found.sleep.is_some() && page.matches.iter().all(|awake| awake.id != found.id));
+                .retain(|found| page.matches.iter().all(|awake| awake.id != found.id));
             if !asleep.matches.is_empty() {
                 page.cursor = asleep
                     .cursor

@@ -64,10 +64,8 @@ impl StateTypes {
                 let (client, path) = (self.ops.client()?, format!("/v1/modules/{}/schema", segment(module)));
                 let state = Schema::parse(&client.get::<Value>(&path)?.to_string())?;
                 let inputs = with_inputs.then(|| client.get::<Value>(&format!("{path}?inputs=true")));
-                // A node of 0.3.0 ignores the query. Its answer is then no schema of inputs.
-                let inputs = inputs
-                    .transpose()?
-                    .and_then(|inputs| InputSchema::parse(&inputs.to_string()).ok());
+                let parse = |inputs: Value| InputSchema::parse(&inputs.to_string());
+                let inputs = inputs.transpose()?.map(parse).transpose()?;
                 let name = module.split_once('@').map_or(module.as_str(), |(name, _)| name);
                 (Schemas { state, inputs }, module.clone(), name.to_owned())
             }

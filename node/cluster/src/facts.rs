@@ -1,14 +1,12 @@
 //! The facts that a node states in gossip so that others can place matches and copies.
 //!
-//! A node states each of them also if this build reads it nowhere, because nodes of 0.4.0 take a peer without them for an earlier release.
-//!
 //! Invariant: gossip carries nothing about players, so nothing in it grows with their number. It has a node's state, groups and facts,
 //! such as its version, its client URL and its coarse load.
 
 use std::fmt;
 use std::time::Duration;
 
-use rookery_gossip::{Member, MemberState, Members};
+use rookery_gossip::Member;
 use rookery_protocol::Digest;
 use rookery_protocol::peer::failover::Position;
 
@@ -67,17 +65,19 @@ pub struct Release(u16, u16);
 
 impl Release {
     /// The release of this build.
-    pub const CURRENT: Self = Self(0, 5);
+    pub const CURRENT: Self = Self(0, 6);
     /// The oldest release that can be in a cluster with this build.
-    pub const PREVIOUS: Self = Self(0, 4);
+    pub const PREVIOUS: Self = Self(0, 5);
 
-    /// The release of a version such as `0.4.2`.
+    /// The release of a version such as `0.6.2`.
     pub fn parse(version: &str) -> Option<Self> {
         let mut numbers = version.split('.').map(str::parse);
         Some(Self(numbers.next()?.ok()?, numbers.next()?.ok()?))
     }
 
     /// The release that a member states. It counts as the previous one until its facts have arrived.
+    ///
+    /// A feature that the previous release lacks waits while this is below the release that brought the feature.
     pub fn of(member: &Member) -> Self {
         let stated = member.facts.get(VERSION).and_then(|version| Self::parse(version));
         stated.unwrap_or(Self::PREVIOUS)
@@ -88,15 +88,6 @@ impl fmt::Display for Release {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}.0", self.0, self.1)
     }
-}
-
-/// A living member that states an older release than this build's.
-pub fn older_member(members: &Members) -> Option<&Member> {
-    let is_older = |member: &&Member| member.facts.contains_key(VERSION) && Release::of(member) < Release::CURRENT;
-    let mut living = members
-        .iter()
-        .filter(|member| !matches!(member.state, MemberState::Dead | MemberState::Leaving));
-    living.find(is_older)
 }
 
 /// A node's spare memory, match slots and processor time: how much it could still take over.

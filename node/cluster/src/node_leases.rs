@@ -29,7 +29,7 @@ pub use self::isolation::Standing;
 use self::isolation::{Isolation, Sighting};
 use self::regions::{Regions, Resident};
 pub use self::silent::{Silent, SilentNode};
-use crate::facts::{LEASES_FINE, LEASES_OVERDUE, NODE_LEASES, Release};
+use crate::facts::{LEASES_FINE, LEASES_OVERDUE, NODE_LEASES};
 use crate::member::{LocalMember, life_of, may_answer};
 use crate::turns::Turns;
 
@@ -118,12 +118,6 @@ impl LocalMember {
     /// How many readings have lacked a life that the one before had. It has stopped in order, started again, or was forgotten.
     pub fn departures(&self) -> u64 {
         self.node_leases.0.lock().departures
-    }
-
-    /// Whether a ready member is of the previous release. It remains for programs that call it.
-    pub fn has_older(&self) -> bool {
-        let members = self.context.cluster().members().borrow().clone();
-        members.ready().any(|member| Release::of(member) < Release::CURRENT)
     }
 
     fn concern(&self) -> Concern {

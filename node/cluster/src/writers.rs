@@ -62,7 +62,7 @@ impl LocalMember {
     }
 }
 
-/// None for a member that neither asks nor answers, as all do while they write, and nodes of 0.4.0 always.
+/// None for a member that neither asks nor answers, as all do while they write.
 fn peer(member: &Member) -> Option<Peer> {
     let (question, answers) = (member.facts.get(WRITE_QUESTION), member.facts.get(WRITE_ANSWERS));
     question.or(answers)?;

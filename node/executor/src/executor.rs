@@ -41,7 +41,7 @@ use tokio_util::task::TaskTracker;
 pub use self::callbacks::{Callbacks, EffectOf, ImageToSave, RecordedPiece};
 pub use self::command::Footing;
 use self::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, busy};
-pub use self::command::{Frozen, FrozenSleeper, RecordingOrder, Seats, SuspendedMatch, SuspendedRoom, Switch};
+pub use self::command::{Frozen, FrozenSleeper, RecordingOrder, SuspendedMatch, SuspendedRoom, Switch};
 pub use self::new_match::{NewMatch, Origin, Restored, WokenRoom};
 pub use self::shard::Listing;
 use rookery_cluster::directory::Tenure;
@@ -505,12 +505,11 @@ impl Executor {
         self.control(match_id, ControlCommand::KeepRecording);
     }
 
-    /// Who is in a match, and whether this player is; none if the match is not here, or not released yet.
-    pub async fn seats(&self, match_id: MatchId, player: Option<PlayerId>) -> Option<Seats> {
-        let seats = self
-            .ask(match_id, |reply| ControlCommand::Seats { player, reply })
-            .await;
-        seats.flatten()
+    /// How many players are in a match; none if the match is not here, or not released yet.
+    pub async fn player_count(&self, match_id: MatchId) -> Option<u32> {
+        self.ask(match_id, |reply| ControlCommand::PlayerCount { reply })
+            .await
+            .flatten()
     }
 
     /// What a player is to a match; none if the match is not here, not released yet, or paused here because it may continue elsewhere.

@@ -16,7 +16,6 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Duration;
 
-use rookery_cluster::facts::Release;
 use rookery_ownership::lease::Moment;
 use rookery_ownership::message::{Answer, Batch};
 use rookery_ownership::owner::{AHEAD_BYTES_MAX, AHEAD_EVENTS_MAX, Effect, Input, Keeps, Owner, WaitsFor};
@@ -28,7 +27,7 @@ use rookery_protocol::{Digest, MatchId, NodeLife};
 use self::known_pages::LastSnapshot;
 pub use self::known_pages::{KnownPages, join_parts};
 use self::refresh::RefreshSchedule;
-use super::room::{BackupRule, CapturedRoom, KNOWS_ALL_RECORDS, Room, RoomEffect};
+use super::room::{BackupRule, CapturedRoom, Room, RoomEffect};
 
 /// Frames and effects that wait for the backup before the room takes nothing more. Requests that gateways resend are
 /// answered without an event, so the bound on events does not cover them.
@@ -86,39 +85,8 @@ pub trait PrimaryIo {
         self.find_backup(except)
     }
 
-    /// Never called. Implementations that were written for 0.4.0 may have it.
-    #[doc(hidden)]
-    fn find_backup_for_locked(&self, module: Digest, bytes: u64, except: Option<&NodeLife>) -> BackupChoice {
-        self.find_backup_for(module, bytes, except)
-    }
-
     /// Keeps the room as a copy for its next owner, under that one's epoch. Returns whether it does.
     fn keep_copy(&self, _next: &NodeLife, _match_id: MatchId, _epoch: u64, _room: CapturedRoom) -> bool {
-        false
-    }
-
-    /// Whether this node is of an older release. It serves only the default of [`PrimaryIo::release_of`].
-    fn is_older(&self, _node: &NodeLife) -> bool {
-        false
-    }
-
-    /// The release that this node runs.
-    fn release_of(&self, node: &NodeLife) -> Release {
-        match self.is_older(node) {
-            true => Release::PREVIOUS,
-            false => Release::CURRENT,
-        }
-    }
-
-    /// Never called. Implementations that were written for 0.4.0 may have it.
-    #[doc(hidden)]
-    fn is_before_0_3(&self, _node: &NodeLife) -> bool {
-        false
-    }
-
-    /// Never called. Implementations that were written for 0.4.0 may have it.
-    #[doc(hidden)]
-    fn is_before_0_4(&self, _node: &NodeLife) -> bool {
         false
     }
 
@@ -369,7 +337,6 @@ impl Primary {
             self.step(moment, Input::Executed { events, bytes, records }, room, io);
         }
         let mut inputs = std::mem::take(&mut self.inputs);
-        let has_row = inputs.iter().any(|input| matches!(input, Input::Row(_)));
         for input in inputs.drain(..) {
             if matches!(input, Input::Row(_)) && now_ms < self.begins_alone_by_ms {
                 self.first_backup_by_ms = None;
@@ -381,10 +348,6 @@ impl Primary {
         self.inputs = inputs;
         self.wake(moment, room, io);
         room.set_epoch(self.owner.configuration().epoch);
-        // Looking a node up takes a lock, and a backup is replaced only through the row.
-        if has_row && room.has_older_copy() {
-            room.set_releases(self.owner.followers().map(|node| io.release_of(node)));
-        }
         if let Some(swap) = self.swap.take_if(|_| !pass.is_writing && !pass.is_frozen) {
             io.ask_row(room.id(), Some(swap));
         }
@@ -468,7 +431,6 @@ impl Primary {
                     io.send(&to, Replication { match_id, epoch, body });
                 }
                 Effect::SendImage { to, epoch, at } => {
-                    room.set_releases([room.oldest_release(), io.release_of(&to)]);
                     if let Some(captured) = room.capture_room(moment.now_ms) {
                         // Nobody waits for a refresh. Any other snapshot is whole, so that it cannot fail to fit.
                         let last = self.last_snapshot.take().filter(|_| is_refresh);
@@ -512,15 +474,6 @@ impl Primary {
                 Effect::Stayed => self.moving = None,
                 Effect::Stop => self.is_stopped = true,
             }
-        }
-        // The snapshot of a match that is over has its last events as records, which were made for no older release.
-        let is_too_old = |node| io.release_of(node) < room.oldest_release().min(KNOWS_ALL_RECORDS);
-        let is_unfit = |node| match room.game().part().is_consistent() {
-            true => io.release_of(node) < Release::CURRENT,
-            false => room.match_end().is_some() && is_too_old(node),
-        };
-        if matches!(&found, Some(BackupChoice::Node(node)) if is_unfit(node)) {
-            found = Some(BackupChoice::Nobody);
         }
         match found {
             Some(BackupChoice::Node(node)) => self.step(moment, Input::Found(Some(node)), room, io),

@@ -76,7 +76,6 @@ use self::blame::Blame;
 pub use self::config::{BackupRule, Kin, Resumption, RoomConfig, WorldRules, ZoneRules};
 pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
 use self::copying::Copying;
-pub(crate) use self::copying::KNOWS_ALL_RECORDS;
 pub use self::drowsiness::Awake;
 use self::drowsiness::Drowsiness;
 pub use self::effect::{HandedRoom, JournalWrite, LogWrite, MatchEnd, RoomEffect, SavedImage, SavedState};
@@ -639,4 +638,4 @@ fn head_of(game: &Match, config: &RoomConfig) -> Arc<MatchHead> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -127,7 +127,6 @@ impl Matches {
         self.check_room()?;
         let mut name = request.name;
         if let Some(of) = self.context.mods().of(&published.manifest.name) {
-            self.check_knows_mods()?;
             name = name.map(|name| of.own_name("create_match", &name));
         }
         if let Some(creator) = creator {
@@ -380,11 +379,6 @@ impl Matches {
         }
         let message = "every node has as many matches as it takes: add nodes or memory, or raise vm.max_map_count or limits.matches";
         Err(Refusal::new(ErrorCode::Unavailable, message))
-    }
-
-    /// Returns `chosen`, because every node of a cluster can run every module. It remains for programs that call it.
-    pub fn owner_for(&self, _published: &Published, chosen: NodeLife) -> NodeLife {
-        chosen
     }
 
     /// This node, if it is far from the database and less than half loaded. On another one the creator would wait three round trips longer.

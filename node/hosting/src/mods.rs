@@ -74,13 +74,6 @@ impl Matches {
         tenancy.map_err(|reached| reached.refusal(ErrorCode::MatchTooMany))
     }
 
-    /// Refuses while a node of the release before is a member: it could be given a mod's match or job.
-    pub(crate) fn check_knows_mods(&self) -> Result<(), Refusal> {
-        let Some(node) = self.older_member() else { return Ok(()) };
-        let reason = format!("mods wait until the node {node} is upgraded");
-        Err(Refusal::new(ErrorCode::Unavailable, reason.as_str()).with("reason", reason))
-    }
-
     /// Ends this node's matches of mods that are suspended or removed, and drops idle code, until the node stops.
     pub async fn keep_mods(self: Arc<Self>) {
         let (mods, mut ending) = (self.context.mods(), tokio::task::JoinSet::new());

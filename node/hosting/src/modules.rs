@@ -10,7 +10,6 @@
 
 mod boards;
 pub mod child;
-mod compatibility;
 mod copies;
 mod current;
 mod heads;
@@ -48,7 +47,6 @@ use rookery_store::{
 use tokio::sync::{Notify, OnceCell, oneshot};
 
 pub use self::boards::refusal as refusal_of_boards;
-pub use self::compatibility::OlderNodes;
 use self::copies::Copies;
 pub(crate) use self::copies::{is_missing, missing};
 use self::mod_code::ModCode;

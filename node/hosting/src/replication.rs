@@ -28,10 +28,7 @@ use rookery_gossip::{Member, MemberState};
 use rookery_ownership::message::{Answer, Batch, Body, ToBackup, ToOwner};
 use rookery_ownership::row::Swap;
 use rookery_protocol::peer::MoveCause;
-use rookery_protocol::peer::replication::{
-    Changes, FORMAT, FORMAT_PACKED, IMAGE_PARTS, Piece, RECORDS_2, RECORDS_3, RECORDS_4, Replication, ReplicationBody,
-    SYNCED_STATE,
-};
+use rookery_protocol::peer::replication::{Changes, Piece, Replication, ReplicationBody};
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, peer};
 
 pub use self::copies::Promotion;
@@ -40,7 +37,7 @@ use crate::owner::capacity::Capacity;
 use rookery_base::clock::boot_ms;
 use rookery_cluster::channels::REPLICATION;
 use rookery_cluster::context::NodeContext;
-use rookery_cluster::facts::{Release, zone_fact};
+use rookery_cluster::facts::zone_fact;
 use rookery_cluster::member::{LocalMember, life_of, node_id};
 use rookery_config::Service;
 use rookery_executor::Executor;
@@ -55,8 +52,8 @@ use self::rows::{Asker, RowQueue, ownership_of};
 use self::transfer::{Reassembly, Transfers};
 use super::modules::{Modules, Purpose};
 
-/// The fact in gossip with the formats in which a node takes copies, separated by commas.
-const FORMATS: &str = "copy";
+/// The fact in gossip by which a node offers itself as a backup. Its value is not read.
+const TAKES_COPIES: &str = "copy";
 
 /// A message above this size goes in pieces, where it does not hold up the acknowledgements of other matches.
 const SMALL_BYTES_MAX: usize = 2 << 20;
@@ -122,11 +119,7 @@ impl Replicator {
         context.spawn(Arc::clone(self).ask_rows(promote));
         context.spawn(Arc::clone(self).watch_members());
         context.spawn(Arc::clone(self).compare_copies());
-        // Nodes of 0.4.0 read each of these, and take a peer that lacks one for an earlier release.
-        if let Err(error) = context.cluster().set_fact(
-            FORMATS,
-            &format!("{FORMAT},{FORMAT_PACKED},{RECORDS_2},{RECORDS_3},{RECORDS_4},{SYNCED_STATE},{IMAGE_PARTS}"),
-        ) {
+        if let Err(error) = context.cluster().set_fact(TAKES_COPIES, "1") {
             tracing::error!(%error, "this node cannot offer itself as a backup");
         }
     }
@@ -464,7 +457,7 @@ impl PrimaryIo for Replicator {
         let (match_id, epoch, at) = place;
         self.transfers.send(to, room.bytes(), move || {
             let mut pages = Vec::new();
-            let mut snapshot = Box::new(room.encode_noting(FORMAT_PACKED, |page| pages.push(page)));
+            let mut snapshot = Box::new(room.encode_noting(|page| pages.push(page)));
             let body = match known.cut(&snapshot.image, &pages) {
                 Some(image) => {
                     snapshot.image.clear();
@@ -496,23 +489,12 @@ impl PrimaryIo for Replicator {
         true
     }
 
-    fn release_of(&self, node: &NodeLife) -> Release {
-        let member = self.parts.member.find(&node.name);
-        member.map_or(Release::PREVIOUS, |member| Release::of(&member))
-    }
-
     fn is_store_up(&self) -> bool {
         *self.parts.context.store().up().borrow()
     }
 }
 
-/// Whether a member states formats without that of synced state. No node that can share a cluster with this one does.
-pub fn lacks_synced_state(member: &Member) -> bool {
-    let stated = member.facts.get(FORMATS);
-    stated.is_some_and(|stated| !stated.split(',').any(|format| format == SYNCED_STATE))
-}
-
 /// False for a node that takes no part in replication, and for one whose facts have not arrived.
 fn takes_copies(member: &Member) -> bool {
-    member.facts.contains_key(FORMATS)
+    member.facts.contains_key(TAKES_COPIES)
 }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rookery_boxed::boxed;
-use rookery_cluster::facts::older_member;
 use rookery_config::Zone;
 use rookery_executor::room::{WorldRules, ZoneRules};
 use rookery_protocol::MatchId;
@@ -27,15 +26,8 @@ impl Drop for Summoned<'_> {
 
 #[boxed]
 impl Matches {
-    /// The name of a member that runs an older release, which knows no places, journals or zones on demand.
-    pub fn older_member(&self) -> Option<String> {
-        let members = self.context.cluster().members().borrow().clone();
-        older_member(&members).map(|member| member.peer.node.as_str().to_owned())
-    }
-
     pub fn world_rules(&self) -> WorldRules {
-        let has_older_member = self.older_member().is_some();
-        WorldRules::new(self.context.config(), self.context.game_settings(), has_older_member)
+        WorldRules::new(self.context.config(), self.context.game_settings())
     }
 
     pub(crate) fn zone_rules(&self, row: &MatchRow) -> ZoneRules {
@@ -70,10 +62,6 @@ impl Matches {
         let Some((prefix, pattern)) = settings.worlds.get(world).and_then(|rules| rules.pattern_of(zone)) else {
             return Ok(None);
         };
-        if let Some(node) = self.older_member() {
-            let message = format!("node {node} runs a release without zones on demand");
-            return Err(Refusal::new(ErrorCode::WorldNotOnline, message));
-        }
         let (prefix, max) = (format!("{world}/{prefix}"), pattern.max.unwrap_or(Zone::DEFAULT_MAX));
         let _summoned = self
             .summoning

@@ -7,7 +7,6 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
-use rookery_cluster::facts::older_member;
 use rookery_cluster::peers::Peers;
 use rookery_config::GameSettings;
 use rookery_hosting::modules::{Modules, unavailable};
@@ -170,7 +169,6 @@ impl Deployer {
         manifest: &Arc<Manifest>,
         settings: &GameSettings,
     ) -> Result<Changes, Refusal> {
-        self.check_versions(settings)?;
         // The key `create` for a module that is not there is a typing error in a new release, and harmless in one that is retained.
         let is_retained = (catalog.entries.iter()).any(|entry| entry.manifest.as_ref() == Some(manifest));
         let mut used = settings.modules_used();
@@ -206,19 +204,6 @@ impl Deployer {
     pub(crate) async fn write(&self, chunks: BTreeMap<Digest, Bytes>) -> Result<(), Refusal> {
         let _writing = self.writing.lock().await;
         chunks::write(self.context.store(), chunks, self.bytes_max()).await
-    }
-
-    /// A node of 0.4.0 refuses a release with headers, and would then serve no page at all.
-    fn check_versions(&self, settings: &GameSettings) -> Result<(), Refusal> {
-        let members = self.context.cluster().members().borrow().clone();
-        let Some(older) = older_member(&members).filter(|_| !settings.page_headers.is_empty()) else {
-            return Ok(());
-        };
-        let message = format!(
-            "node.page_headers: the node {} runs a version without this setting; upgrade all nodes first",
-            older.peer.node.as_str()
-        );
-        Err(Refusal::new(ErrorCode::BadMessage, message))
     }
 
     fn bytes_max(&self) -> u64 {

@@ -442,8 +442,8 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
             PeerAnswer::Modder(Box::new(node.matches.modder_report(&name, after_us)))
         }
         PeerRequest::ModPlayers => PeerAnswer::ModPlayers(node.matches.mod_players()),
-        PeerRequest::Zones { targets, player } => {
-            let here = node.services.worlds.here(targets, player).await;
+        PeerRequest::Zones { targets } => {
+            let here = node.services.worlds.here(targets).await;
             PeerAnswer::Zones(Box::new(here))
         }
     }

@@ -161,7 +161,6 @@ impl LocalPlayer {
                 status_at: self.status_at_ms,
                 target: last.map(|held| held.match_id),
                 target_at: last.map_or(0, |held| held.since_ms),
-                is_target_public: last.is_some(),
             },
         }
     }

@@ -35,7 +35,7 @@ use rookery_hosting::modules::unavailable;
 use rookery_protocol::client::{ServerMessage, WorldMessage, WorldRequest, WorldState, ZoneState};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest, ZoneHere, ZonesHere};
-use rookery_protocol::{MatchId, NodeLife, NodeName, PlayerId};
+use rookery_protocol::{MatchId, NodeLife, NodeName};
 use rookery_session::Session;
 use rookery_store::ZoneRow;
 use tokio::sync::Notify;
@@ -210,14 +210,13 @@ impl Worlds {
     }
 
     /// Answers another node about zones that run here, with the leader's report if this node leads.
-    pub async fn here(&self, targets: Vec<MatchId>, player: Option<PlayerId>) -> ZonesHere {
+    pub async fn here(&self, targets: Vec<MatchId>) -> ZonesHere {
         let mut zones = Vec::new();
         for match_id in targets.into_iter().take(ASKED_MAX) {
-            if let Some(seats) = self.matches.executor().seats(match_id, player).await {
+            if let Some(players) = self.matches.executor().player_count(match_id).await {
                 zones.push(ZoneHere {
                     target: match_id,
-                    players: seats.players,
-                    seated: seats.is_seated,
+                    players,
                 });
             }
         }
@@ -271,7 +270,7 @@ impl Worlds {
     async fn read_overview(&self, settings: &GameSettings) -> Result<Vec<WorldOverview>, Refusal> {
         let rows = self.rows(settings).await?;
         let rows_of_zones: Vec<ZoneRow> = rows.values().filter(|row| !row.is_sleeping()).cloned().collect();
-        let answers = self.ask_owners(&rows_of_zones, None).await;
+        let answers = self.ask_owners(&rows_of_zones).await;
         let unpublished = self.unpublished(settings).await;
         let members = self.context.cluster().members().borrow().clone();
         let mut owners: BTreeMap<NodeLife, OwnerReport> = BTreeMap::new();
@@ -359,7 +358,7 @@ impl Worlds {
     }
 
     /// Asks the owners of these zones, and the leader, all at the same time. `None` for a node that does not answer.
-    async fn ask_owners(&self, rows: &[ZoneRow], player: Option<PlayerId>) -> BTreeMap<NodeName, Option<ZonesHere>> {
+    async fn ask_owners(&self, rows: &[ZoneRow]) -> BTreeMap<NodeName, Option<ZonesHere>> {
         let mut wanted: BTreeMap<NodeName, Vec<MatchId>> = BTreeMap::new();
         for row in rows {
             wanted.entry(row.owner.name.clone()).or_default().push(row.id);
@@ -371,13 +370,13 @@ impl Worlds {
         let mut answers = BTreeMap::new();
         for (node, targets) in wanted {
             if node == self.context.local().name {
-                let here = self.here(targets, player).await;
+                let here = self.here(targets).await;
                 answers.insert(node, Some(here));
                 continue;
             }
             let peers = self.peers.clone();
             asking.spawn(async move {
-                let request = PeerRequest::Zones { targets, player };
+                let request = PeerRequest::Zones { targets };
                 let answer = peers.ask_other(&node, &request, ASK_WITHIN).await;
                 let here = match answer {
                     Ok(PeerAnswer::Zones(here)) => Some(*here),

@@ -217,8 +217,6 @@ impl Changed {
         let text = match self {
             Self::Value(outcome) => serde_json::to_string(outcome),
             Self::Line(line) => serde_json::to_string(&(line.number, line.at_ms)),
-            // Release 0.4.0 does not know this outcome, and the match gets the same answer for both.
-            Self::Commit(Committed::Reused { first, .. }) => serde_json::to_string(&Committed::Repeat(first.clone())),
             Self::Commit(committed) => serde_json::to_string(committed),
         };
         text.expect("an answer is plain data")

@@ -1,7 +1,7 @@
 //! Matches that sleep. Like a parked match, a sleeper has no owner, and waking it is one compare-and-swap ([`Store::swap_and_read`]).
 //!
 //! Invariants: a match falls asleep in the transaction that saves it, which deletes what was saved before. It has a row in
-//! `sleepers` exactly while it sleeps; a trigger deletes that. A node of 0.4.0 takes it for a parked match without an image, and leaves it.
+//! `sleepers` exactly while it sleeps; a trigger deletes that.
 
 use std::collections::BTreeSet;
 

@@ -189,12 +189,7 @@ impl OpsClient {
         route: &str,
         request: &UpgradeSleepingRequest,
     ) -> Result<UpgradingSleeping, OpsError> {
-        match self.post::<UpgradingSleeping>(route, request) {
-            // Nothing sleeps in a cluster of 0.4.0.
-            Err(OpsError::Refused(refusal)) if refusal.code == ErrorCode::UnknownType => Ok(Default::default()),
-            Err(OpsError::NotOurs { status: 404 | 405, .. }) => Ok(Default::default()),
-            answer => answer,
-        }
+        self.post(route, request)
     }
 
     /// Publishes a component, with its signature if there is one.

@@ -15,17 +15,14 @@ use crate::error::{ErrorCode, Refusal};
 use crate::output::Output;
 
 /// What a gateway knows of a join, besides the verdict of its gate.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinTerms {
     /// The client has given the match's password.
     pub is_unlocked: bool,
     /// The client has taken the join back. Only the owner knows whether that is in time.
     pub is_aborted: bool,
     pub via: Option<Via>,
-    /// None from a gateway of 0.4.0.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub place: Option<PlaceTicket>,
+    pub place: PlaceTicket,
 }
 
 /// What a gateway knows of its player's place in a world.

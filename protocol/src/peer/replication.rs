@@ -11,30 +11,6 @@ use serde::{Deserialize, Serialize};
 use super::{HandedStream, LastUpgrade, MoveCause, Over};
 use crate::{Digest, MatchId};
 
-/// The version of these messages, and of the journals, images and host's parts in them. A node states in gossip which versions it reads,
-/// and gets copies only in one of these.
-pub const FORMAT: u32 = 1;
-
-/// The same, but the ring of recent outputs in a [`Snapshot`] has a compact encoding.
-pub const FORMAT_PACKED: u32 = 2;
-
-/// This and the next four are stated by every node that takes copies, because nodes of 0.4.0 read them.
-///
-/// Stated beside the formats by a node that replays the signal `match.ending` and amendments.
-pub const RECORDS_2: &str = "r2";
-
-/// Stated beside the formats by a node that replays the module of a transfer and skipped random numbers, and honours `accepts`.
-pub const RECORDS_3: &str = "r3";
-
-/// Stated by nodes that replay the records of 0.4.0, and check the passwords of rooms.
-pub const RECORDS_4: &str = "r4";
-
-/// Stated beside the formats by a node that runs and serves matches with synced state.
-pub const SYNCED_STATE: &str = "s1";
-
-/// Stated beside the formats by a node that takes [`ReplicationBody::NextSnapshot`].
-pub const IMAGE_PARTS: &str = "p1";
-
 /// A message about the copy of one match.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Replication {

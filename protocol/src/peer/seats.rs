@@ -32,7 +32,7 @@ pub struct FoundSeat {
     pub module: String,
     /// None unless `match.quick` finds the match.
     pub quick_label: Option<Vec<(String, String)>>,
-    /// None of a zone, and from a node of 0.4.0.
+    /// None of a zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<Vec<(String, String)>>,
     pub hold: Hold,

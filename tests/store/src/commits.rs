@@ -288,15 +288,10 @@ async fn a_known_key_with_other_operations_is_reported_or_refused(place: &Place)
     let repeat = Committed::Repeat(first.clone());
     assert_eq!(apply(asked(3, Some("buy"), true, 10)).await, repeat);
     let key = "buy".to_owned();
-    assert_eq!(
-        apply(asked(4, Some("buy"), false, 7)).await,
-        Committed::Reused { key, first }
-    );
-    assert_eq!(
-        apply(asked(4, Some("buy"), false, 7)).await,
-        repeat,
-        "the stored answer is one that 0.4.0 reads"
-    );
+    let reused = Committed::Reused { key, first };
+    for _repeat in 0..2 {
+        assert_eq!(apply(asked(4, Some("buy"), false, 7)).await, reused);
+    }
     let refused = apply(asked(5, Some("buy"), true, 7)).await;
     assert!(matches!(refused, Committed::Refused(why) if why.error == "key_reused"));
 
@@ -316,7 +311,7 @@ async fn a_known_key_with_other_operations_is_reported_or_refused(place: &Place)
     assert_eq!(
         apply(asked(9, Some("buy"), true, 7)).await,
         repeat,
-        "0.4.0 writes no digest"
+        "a key that 0.4.0 has stored has no digest"
     );
     assert_eq!(amounts(&store, "a").await, [10, 1, 1, 1]);
 }

@@ -52,7 +52,7 @@ pub async fn run(context: Arc<NodeContext>, member: Arc<LocalMember>, hub: Arc<H
 
 async fn drain(context: &NodeContext, member: &LocalMember, hub: &Hub, within: Duration) {
     tracing::info!(within_ms = within.as_millis() as u64, "draining");
-    // If gossip refuses the fact, `rookery drain` takes this node for one of an earlier release.
+    // If gossip refuses the fact, `rookery drain` learns nothing of how the stop went.
     let _ = context.cluster().set_fact(facts::STOP, facts::STOP_UNDER_WAY);
     // From here on no match is placed on this node, and cluster-wide duties pass to other nodes, as only ready nodes have them.
     context.cluster().set_state(MemberState::Draining);

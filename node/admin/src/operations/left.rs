@@ -67,7 +67,7 @@ impl Operator {
         });
         Ok(UpgradingSleeping {
             matches: asleep.saturating_sub(left.sleeping),
-            behind: Some(left.count),
+            behind: left.count,
             left: named.collect(),
         })
     }

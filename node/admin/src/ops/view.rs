@@ -396,9 +396,7 @@ pub struct UpgradingSleeping {
     /// How many of them have another version, and get this one when they wake.
     pub matches: u64,
     /// How many other live matches of the module have another version, by the database's rows. An upgrade is done when this is 0.
-    /// An older node leaves it out.
-    #[serde(default)]
-    pub behind: Option<u64>,
+    pub behind: u64,
     /// The first 1,000 of those.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left: Vec<LeftMatch>,

@@ -67,9 +67,6 @@ impl Accounts {
         Err(StoreError::Busy.into())
     }
 
-    /// Does nothing, because all nodes of a cluster accept the same successors. It remains for programs that call it.
-    pub fn set_older_nodes(&self, _are_present: bool) {}
-
     /// Notes the outages of the store, until it is closed. A refresh whose answer one has swallowed can be repeated only after it.
     pub async fn follow_outages(&self) {
         let mut up = self.store.up();

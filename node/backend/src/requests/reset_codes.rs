@@ -20,11 +20,6 @@ impl Backend {
     /// Issues a code with which a player sets a new password.
     pub(super) async fn reset_code(&self, module: &str, json: &str) -> Result<String, Rejection> {
         let player = op::player("player", &op::read::<Asked>(json)?.player)?;
-        // Its routes of the class `view` would show the code in the webhook that carries it.
-        if let Some(node) = self.matches.older_member() {
-            let message = format!("functions issue no reset codes until the node {node} is upgraded");
-            return Err(Rejection::new("unavailable", message));
-        }
         let node = (self.context.store(), self.context.config(), self.context.metrics());
         match reset_code::issue(node, player, CodeAuthor::Module(module)).await {
             Ok(Some(issued)) => Ok(json!({"code": issued.code, "expires_at": issued.expires_at_ms}).to_string()),

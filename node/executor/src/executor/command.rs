@@ -302,9 +302,8 @@ pub(super) enum ControlCommand {
     },
     /// The match is lost: have its recording kept.
     KeepRecording,
-    Seats {
-        player: Option<PlayerId>,
-        reply: oneshot::Sender<Option<Seats>>,
+    PlayerCount {
+        reply: oneshot::Sender<Option<u32>>,
     },
     Standing {
         player: PlayerId,
@@ -381,14 +380,6 @@ pub enum Switch {
     Forced,
     /// The version is the one that it had before.
     Back(Box<RollbackPlan>),
-}
-
-/// Who is in a match.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Seats {
-    pub players: u32,
-    /// Whether the player that was asked for is among them.
-    pub is_seated: bool,
 }
 
 /// The state of a match that was frozen to be handed over.

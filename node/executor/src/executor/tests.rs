@@ -9,8 +9,9 @@ use rookery_protocol::SessionId;
 use rookery_protocol::client::JoinRole;
 use rookery_protocol::error::ErrorCode;
 use rookery_protocol::output::Attachment;
+use rookery_protocol::peer::admission::{GateVerdict, PlaceTicket};
 use rookery_protocol::peer::replication::Replication;
-use rookery_protocol::peer::{Down, JoinRequest, MatchFailure, UpBody, WirePayload};
+use rookery_protocol::peer::{Asked, Down, JoinRequest, MatchFailure, UpBody, WirePayload};
 use rookery_runtime::matches::machine::{Failure, LogLevel};
 use rookery_runtime::matches::part::StartRecord;
 use rookery_runtime::wasm::{Engine, EngineConfig};
@@ -19,6 +20,7 @@ use rookery_test_guest::Guest;
 
 use super::*;
 use crate::primary::{BackupChoice, PrimaryIo};
+use crate::room::tests::terms;
 use crate::room::{CapturedRoom, MatchEnd, RoomConfig};
 
 /// Matches that use up the time of a call, all at once.
@@ -161,11 +163,10 @@ pub(super) fn join(number: u64) -> Up {
             generation: 1,
         },
         is_following: false,
-        asked: None,
+        asked: Asked::default(),
         returning: None,
-        syncs: true,
-        gate: None,
-        terms: None,
+        gate: GateVerdict::NotAsked,
+        terms: terms(PlaceTicket::Waived),
     };
     Up {
         target: MatchId::from_u128(number.into()),

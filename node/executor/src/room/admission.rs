@@ -91,7 +91,7 @@ impl Admissions {
         };
         let admission = coming_back::admit(game, request.player, role);
         let is_answered = matches!(admission, Admission::Seated { seat } if stream.has_join(seat, request.req));
-        if !is_answered && request.terms.as_ref().is_some_and(|terms| terms.is_aborted) {
+        if !is_answered && request.terms.is_aborted {
             return Err(aborted());
         }
         match admission {
@@ -165,7 +165,7 @@ impl Admissions {
 
     /// Has a join wait, unless it has waited for too long.
     fn await_start(&mut self, stream: &Stream, request: &JoinRequest) -> Result<(), Refusal> {
-        if request.asked.is_some_and(|asked| asked.ago_ms >= WAIT_MAX_MS) {
+        if request.asked.ago_ms >= WAIT_MAX_MS {
             let message = "the match's `start` has not finished yet";
             return Err(Refusal::new(ErrorCode::Unavailable, message));
         }
@@ -233,9 +233,7 @@ pub(super) fn refusing(request: &JoinRequest, refusal: Refusal) -> Item {
 
 /// Whether the match has no password, or the join has shown it. A player whose seat has lapsed has shown it before.
 fn passes_lock(part: &HostPart, request: &JoinRequest) -> bool {
-    !part.start().is_locked
-        || request.terms.as_ref().is_some_and(|terms| terms.is_unlocked)
-        || coming_back::lapse_of(part, request.player).is_some()
+    !part.start().is_locked || request.terms.is_unlocked || coming_back::lapse_of(part, request.player).is_some()
 }
 
 /// The data with which a join takes a new seat; none if it has not passed the gate. After an upgrade the new version is asked, because
@@ -243,10 +241,10 @@ fn passes_lock(part: &HostPart, request: &JoinRequest) -> bool {
 fn data_behind_gate<'a>(game: &Match, request: &'a JoinRequest) -> Option<&'a WirePayload> {
     match &request.gate {
         _ if !game.module().has_join_gate() => Some(&request.ctx),
-        Some(GateVerdict::Passed { digest, data }) if *digest == game.module().digest() => {
+        GateVerdict::Passed { digest, data } if *digest == game.module().digest() => {
             Some(data.as_ref().unwrap_or(&request.ctx))
         }
-        Some(_) | None => None,
+        GateVerdict::NotAsked | GateVerdict::Passed { .. } | GateVerdict::Refused { .. } => None,
     }
 }
 

@@ -19,7 +19,6 @@ use super::admission::fail_with_start;
 use super::blame::Penalty;
 use super::lifecycle::is_commit;
 use super::log::mark_visitors_lines;
-use super::mail::failure_of;
 use super::upgrade_watch::Finding;
 use super::{MatchEnd, Room, RoomEffect};
 use crate::trial::overrun;
@@ -137,12 +136,6 @@ impl Room {
         if !self.applied.effects.is_empty() {
             let mut writes = false;
             for (id, effect) in std::mem::take(&mut self.applied.effects) {
-                if self.has_older_copy() && effect.is_keyless_or_strict() {
-                    let line = "a commit without a key or with `strict` is not made beside a node of 0.4.0";
-                    (self.log).report(now_ms, TroubleKind::RequestFailed, line.into(), out);
-                    self.follow_ups.extend(failure_of(self.game.part(), id, "unavailable"));
-                    continue;
-                }
                 writes |= matches!(effect, Effect::StorageWrite { .. } | Effect::Say { .. }) || is_commit(&effect);
                 self.dispatch(id, effect, out);
             }

@@ -29,16 +29,13 @@ pub struct ZoneRules {
 pub struct WorldRules {
     settings: Arc<GameSettings>,
     empty_after_ms: u64,
-    has_older_member: bool,
 }
 
 impl WorldRules {
-    /// No zone becomes consistent while a node of an older release is a member.
-    pub fn new(config: &Config, settings: Arc<GameSettings>, has_older_member: bool) -> Self {
+    pub fn new(config: &Config, settings: Arc<GameSettings>) -> Self {
         Self {
             settings,
             empty_after_ms: config.matches.empty_after.as_millis() as u64,
-            has_older_member,
         }
     }
 
@@ -48,7 +45,7 @@ impl WorldRules {
         let world = self.settings.worlds.get(world)?;
         let empty_after = world.pattern_of(zone).map(|(_, pattern)| pattern.empty_after);
         Some(ZoneRules {
-            is_consistent: world.consistent && !self.has_older_member,
+            is_consistent: world.consistent,
             may_stay_empty: empty_after == Some(None),
             empty_after_ms: empty_after
                 .map(|after| after.map_or(self.empty_after_ms, |after| after.as_millis() as u64)),

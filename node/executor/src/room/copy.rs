@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use rookery_protocol::peer::replication::{Changes, FORMAT_PACKED, RoomState, Snapshot};
+use rookery_protocol::peer::replication::{Changes, RoomState, Snapshot};
 use rookery_protocol::{Digest, MatchId, NodeLife};
 use rookery_runtime::matches::history::History;
 use rookery_runtime::matches::journal::{JournalError, Records};
@@ -63,13 +63,13 @@ impl CapturedRoom {
         self.now_ms
     }
 
-    /// Encodes it in a format that the backup reads.
-    pub fn encode(self, format: u32) -> Snapshot {
-        self.encode_noting(format, drop)
+    /// Encodes it for a backup or the store.
+    pub fn encode(self) -> Snapshot {
+        self.encode_noting(drop)
     }
 
     /// Encodes it, and tells `note` where each page lies in the snapshot's image.
-    pub fn encode_noting(self, format: u32, note: impl FnMut(Range<usize>)) -> Snapshot {
+    pub fn encode_noting(self, note: impl FnMut(Range<usize>)) -> Snapshot {
         let image = self.history.image().map(|image| image.encode_noting(note));
         Snapshot {
             image: image.unwrap_or_default().into(),
@@ -78,10 +78,7 @@ impl CapturedRoom {
                 journal: self.history.journal().encode().into(),
                 room: Some(self.room),
             },
-            part: match format {
-                FORMAT_PACKED => self.history.into_part().pack().into(),
-                _ => self.history.part().encode().into(),
-            },
+            part: self.history.into_part().pack().into(),
         }
     }
 }

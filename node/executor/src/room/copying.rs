@@ -1,13 +1,12 @@
 //! Collects a room's changes and snapshots for its backup, and for the store if the match is recorded whole.
 //!
 //! Pure. `primary` decides who has a copy and when it is sent. Invariant: the owner makes no record that one of the copies would replay
-//! differently. So a new kind of record waits until [`Copying::oldest_release`] knows it.
+//! differently. So a new kind of record waits until the release of each copy's node knows it.
 
 #![deny(clippy::disallowed_methods)]
 
 use std::sync::Arc;
 
-use rookery_cluster::facts::Release;
 use rookery_protocol::peer::LastUpgrade;
 use rookery_protocol::peer::replication::{Changes, RoomState};
 use rookery_runtime::matches::machine::Match;
@@ -20,13 +19,9 @@ use super::effect::MatchEnd;
 use super::streams::Streams;
 use crate::stream::Stream;
 
-/// The first release that replays every kind of record as this one does. A new kind raises it to [`Release::CURRENT`].
-pub(crate) const KNOWS_ALL_RECORDS: Release = Release::CURRENT;
-
-/// The part of a room that tracks unsent changes, and the oldest release among its copies.
+/// The part of a room that tracks unsent changes.
 #[derive(Debug)]
 pub(super) struct Copying {
-    oldest_release: Release,
     /// Something has changed that a backup must know, and that follows from no event.
     is_changed: bool,
     is_piece_due: bool,
@@ -44,19 +39,9 @@ pub(super) struct Progress<'a> {
 impl Copying {
     pub(super) fn new() -> Self {
         Self {
-            oldest_release: Release::CURRENT,
             is_changed: false,
             is_piece_due: false,
         }
-    }
-
-    /// The oldest release among this node and those that get the records of the events.
-    pub(super) fn oldest_release(&self) -> Release {
-        self.oldest_release
-    }
-
-    pub(super) fn set_releases(&mut self, of_copies: impl IntoIterator<Item = Release>) {
-        self.oldest_release = of_copies.into_iter().fold(Release::CURRENT, Release::min);
     }
 
     /// Has the room's state sent with the next changes.

@@ -151,7 +151,7 @@ impl Room {
         if let Some(refusal) = refusal {
             return stream.item(refusing(&request, refusal));
         }
-        if let Some(GateVerdict::Refused { reason }) = &request.gate {
+        if let GateVerdict::Refused { reason } = &request.gate {
             stream.item(refusing(&request, refused(reason.clone())));
             // The match does not wait for a player whom it has invited, and its gate has refused.
             if request.role == JoinRole::Player && reservations::is_invited(self.game.part(), request.player) {

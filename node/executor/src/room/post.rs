@@ -76,9 +76,7 @@ impl Room {
         let (error, reason) = match fate {
             Fate::Settled => return,
             Fate::Failed(error) => (error.to_owned(), None),
-            Fate::Refused(Some(reason)) if traveller.is_some() && !self.has_older_copy() => {
-                (refusal::error(&reason), Some(reason))
-            }
+            Fate::Refused(Some(reason)) if traveller.is_some() => (refusal::error(&reason), Some(reason)),
             Fate::Refused(reason) => ("refused".to_owned(), reason),
         };
         if let Some((traveller, reason)) = traveller.zip(reason) {
@@ -198,8 +196,7 @@ impl Room {
         let part = self.game.part();
         if let Some(seat) = part.seat_of(player).filter(|_| self.life.end().is_none()) {
             if let Some(index) = self.streams.open(gateway, stream) {
-                let is_understood = request.terms.as_ref().is_some_and(|terms| terms.place.is_some());
-                if let Some(reason) = self.transfers.take_refusal(player).filter(|_| is_understood) {
+                if let Some(reason) = self.transfers.take_refusal(player) {
                     let req = request.req;
                     self.streams[index].item(Item::Returned { req, reason });
                 }

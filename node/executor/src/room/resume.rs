@@ -7,7 +7,6 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use rookery_cluster::facts::Release;
 use rookery_ownership::save_schedule::SaveSchedule;
 use rookery_protocol::client::Role;
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -43,25 +42,6 @@ impl Room {
 
     pub fn end_copying(&mut self) {
         self.game.end_copying();
-    }
-
-    /// The oldest release among this node and those that get the changes.
-    pub(crate) fn oldest_release(&self) -> Release {
-        self.copying.oldest_release()
-    }
-
-    /// Notes the releases of the nodes that get the changes.
-    pub(crate) fn set_releases(&mut self, of_copies: impl IntoIterator<Item = Release>) {
-        self.copying.set_releases(of_copies);
-    }
-
-    /// Whether a node of an older release gets the changes.
-    pub fn has_older_copy(&self) -> bool {
-        self.oldest_release() < Release::CURRENT
-    }
-
-    pub fn set_older_copy(&mut self, has_older_copy: bool) {
-        self.set_releases(has_older_copy.then_some(Release::PREVIOUS));
     }
 
     /// Has the room's state sent with the next changes.

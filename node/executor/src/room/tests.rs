@@ -22,7 +22,8 @@ use std::sync::OnceLock;
 use bytes::Bytes;
 use rookery_protocol::client::JoinRole;
 use rookery_protocol::output::Attachment;
-use rookery_protocol::peer::{HandedSeat, Item, JoinRequest, MatchFailure, Up, UpBody, WirePayload};
+use rookery_protocol::peer::admission::{GateVerdict, JoinTerms, PlaceTicket};
+use rookery_protocol::peer::{Asked, HandedSeat, Item, JoinRequest, MatchFailure, Up, UpBody, WirePayload};
 use rookery_protocol::{NodeName, Seat, SessionId};
 use rookery_runtime::matches::part::{HostPart, StartRecord};
 use rookery_runtime::wasm::{Engine, EngineConfig, Module};
@@ -125,6 +126,15 @@ fn join(room: &mut Room, from: &str, who: u64) -> Seat {
     room.game().part().seat_of(player(who)).expect("there is room")
 }
 
+pub(crate) fn terms(place: PlaceTicket) -> JoinTerms {
+    JoinTerms {
+        is_unlocked: false,
+        is_aborted: false,
+        via: None,
+        place,
+    }
+}
+
 fn join_request(from: &str, who: u64) -> JoinRequest {
     JoinRequest {
         req: who,
@@ -134,11 +144,10 @@ fn join_request(from: &str, who: u64) -> JoinRequest {
         ctx: WirePayload::Absent,
         attachment: attachment(who, from),
         is_following: false,
-        asked: None,
+        asked: Asked::default(),
         returning: None,
-        syncs: true,
-        gate: None,
-        terms: None,
+        gate: GateVerdict::NotAsked,
+        terms: terms(PlaceTicket::Waived),
     }
 }
 
@@ -488,11 +497,10 @@ fn a_join_on_which_the_match_logic_fails_is_refused_and_the_seat_is_free() {
         ctx: WirePayload::Raw(Bytes::from_static(b"x")),
         attachment: attachment(1, "a"),
         is_following: false,
-        asked: None,
+        asked: Asked::default(),
         returning: None,
-        syncs: true,
-        gate: None,
-        terms: None,
+        gate: GateVerdict::NotAsked,
+        terms: terms(PlaceTicket::Waived),
     };
     let before = room.game().part().last_seq();
     let out = say(&mut room, 0, "a", UpBody::Join(Box::new(request)));

@@ -128,7 +128,7 @@ impl Room {
     pub fn follow_world(&mut self, now_ms: u64, rules: ZoneRules, out: &mut Vec<RoomEffect>) {
         (self.config.empty_after_ms, self.config.may_stay_empty) = (rules.empty_after_ms, rules.may_stay_empty);
         self.grace.follow(&self.game, &self.config);
-        let may_become = self.life.is_running() && !self.has_older_copy() && self.game.history().is_some();
+        let may_become = self.life.is_running() && self.game.history().is_some();
         if rules.is_consistent && may_become && !self.game.part().is_consistent() {
             let amendment = Amendment {
                 becomes_consistent: true,
@@ -179,22 +179,21 @@ impl Room {
     /// The refusal of a join that has to pass the entry of the world first.
     pub(super) fn check_ticket(&mut self, request: &JoinRequest) -> Option<Refusal> {
         let (places, part) = (&mut self.zone.as_mut()?.write_log.places, self.game.part());
-        let (player, ticket) = (request.player, ticket_of(request));
-        let passes = match ticket {
-            _ if request.terms.as_ref().is_some_and(|terms| terms.is_aborted) => true,
-            _ if part.seat_of(player).is_some() => ticket.is_none() || !places.is_contested(player),
+        let player = request.player;
+        let passes = match request.terms.place {
+            _ if request.terms.is_aborted => true,
+            _ if part.seat_of(player).is_some() => !places.is_contested(player),
             _ if request.returning.is_some_and(|returning| returning.keeps_seat) => true,
-            None => !part.is_consistent() && !self.game.module().manifest().has_gate("enter"),
-            Some(PlaceTicket::Unread) => false,
-            Some(PlaceTicket::Waived) => !part.is_consistent() && !part.is_finishing(),
-            Some(PlaceTicket::Free { .. }) => !places.is_leaving(player, part) && !part.is_finishing(),
+            PlaceTicket::Unread => false,
+            PlaceTicket::Waived => !part.is_consistent() && !part.is_finishing(),
+            PlaceTicket::Free { .. } => !places.is_leaving(player, part) && !part.is_finishing(),
         };
         (!passes).then(|| self.needs_place())
     }
 
     /// Whether a join that has passed the gates may be seated now. If not, it is answered now or when the store has.
     pub(super) fn claim_for_join(&mut self, index: usize, request: &JoinRequest) -> bool {
-        let (Some(zone), Some(PlaceTicket::Free { version })) = (&mut self.zone, ticket_of(request)) else {
+        let (Some(zone), PlaceTicket::Free { version }) = (&mut self.zone, request.terms.place) else {
             return true;
         };
         let (stream, req) = (&self.streams[index], request.req);
@@ -217,8 +216,8 @@ impl Room {
     /// A join was offered to the match logic.
     pub(super) fn note_joined(&mut self, request: &JoinRequest) {
         let Some(zone) = &mut self.zone else { return };
-        match ticket_of(request) {
-            Some(PlaceTicket::Free { .. }) => zone.write_log.places.use_claim(request.player, self.game.part()),
+        match request.terms.place {
+            PlaceTicket::Free { .. } => zone.write_log.places.use_claim(request.player, self.game.part()),
             _ if request.role == JoinRole::Player => {
                 zone.write_log.places.arrive(request.player, None, self.game.part())
             }
@@ -412,8 +411,4 @@ impl Room {
             }
         }
     }
-}
-
-fn ticket_of(request: &JoinRequest) -> Option<PlaceTicket> {
-    request.terms.as_ref()?.place
 }

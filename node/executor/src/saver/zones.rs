@@ -6,10 +6,8 @@ use std::sync::Arc;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use rookery_base::metrics::SaveOutcome;
-use rookery_cluster::facts::older_member;
-use rookery_protocol::peer::replication::FORMAT_PACKED;
 use rookery_protocol::{MatchId, PlayerId, peer};
-use rookery_store::{JournalPiece, StoreError, Title, ZoneWrite};
+use rookery_store::{JournalPiece, StoreError, ZoneWrite};
 use tokio::sync::{Semaphore, mpsc};
 
 use super::{GROUP_BYTES_MAX, GROUP_LEN_MAX, Progress, Writer};
@@ -79,22 +77,13 @@ impl<F: Fn(MatchId)> Writer<F> {
     async fn write_zone(&self, (id, epoch, write): Queued, turns: &Semaphore) -> Option<StoreError> {
         let _turn = turns.acquire().await;
         let is_base = matches!(write.journal, Some(JournalWrite::Base { .. }));
-        let mut write = match is_base {
+        let write = match is_base {
             // It fails only when the runtime shuts down.
             true => tokio::task::spawn_blocking(move || encode(id, epoch, &write))
                 .await
                 .ok()?,
             false => encode(id, epoch, &write),
         };
-        if older_member(&self.context.cluster().members().borrow()).is_some() {
-            // Its zones keep no places, so one may name a zone that its player has left.
-            let arrivals = write
-                .places
-                .wanted
-                .iter_mut()
-                .filter(|(_, title)| matches!(title, Title::SentBy(_)));
-            arrivals.for_each(|(_, title)| *title = Title::Certain);
-        }
         let lost = self.context.store().write_zone(&write).await;
         self.report_zone(&write, lost.as_ref().ok().cloned());
         lost.err()
@@ -127,7 +116,7 @@ pub fn encode(id: MatchId, epoch: u64, write: &LogWrite) -> ZoneWrite {
         JournalWrite::Base { last, room } => JournalPiece {
             after: 0,
             last,
-            bytes: peer::encode(&room.encode(FORMAT_PACKED)),
+            bytes: peer::encode(&room.encode()),
         },
         JournalWrite::Records { after, last, changes } => JournalPiece {
             after,

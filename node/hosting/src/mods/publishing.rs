@@ -56,7 +56,6 @@ impl Matches {
     pub async fn publish_mod(&self, modder: &Arc<Modder>, component: &[u8]) -> Result<PublishedMod, Refusal> {
         let (mods, store) = (self.context.mods(), self.context.store());
         mods.check_enabled()?;
-        self.check_knows_mods()?;
         check_not_suspended(modder.name(), modder.row().suspended)?;
         modder
             .take(Quota::Publishes)

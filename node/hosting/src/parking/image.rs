@@ -7,7 +7,7 @@ use bytes::Bytes;
 use rookery_executor::executor::{Origin, Restored, SuspendedMatch, SuspendedRoom};
 use rookery_executor::room::{RebuildError, Rebuilt, Resumption};
 use rookery_protocol::NodeLife;
-use rookery_protocol::peer::replication::{FORMAT_PACKED, Snapshot};
+use rookery_protocol::peer::replication::Snapshot;
 use rookery_protocol::peer::{self, HandedStream, UpBody};
 use rookery_runtime::matches::part::HostPart;
 use rookery_runtime::wasm::{Image, Module};
@@ -41,7 +41,7 @@ pub(super) fn bytes_of(suspended: &SuspendedMatch) -> u64 {
 /// Encodes a match as a [`ParkedMatch`]. This takes milliseconds.
 pub(super) fn encode(SuspendedMatch { room, inputs, .. }: SuspendedMatch) -> Bytes {
     let room = match room {
-        SuspendedRoom::Captured(room) => ParkedRoom::Snapshot(room.encode(FORMAT_PACKED)),
+        SuspendedRoom::Captured(room) => ParkedRoom::Snapshot(room.encode()),
         SuspendedRoom::Saved(by, room) => ParkedRoom::Saved {
             by: by.to_string(),
             state: room.state,

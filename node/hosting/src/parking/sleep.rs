@@ -55,9 +55,7 @@ pub async fn put_to_sleep(matches: Arc<Matches>, mut drowsy: mpsc::Receiver<Matc
 impl Matches {
     /// What keeps all matches of this node awake.
     pub fn why_none_sleeps(&self) -> Option<String> {
-        if let Some(node) = self.older_member() {
-            Some(format!("node {node} runs a release without sleep"))
-        } else if !*self.context.store().up().borrow() {
+        if !*self.context.store().up().borrow() {
             Some("the database does not answer".into())
         } else {
             (!may_resume(self)).then(|| "its node is not ready".into())

@@ -11,7 +11,6 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use rookery_base::metrics::SleepOutcome;
 use rookery_boxed::boxed;
-use rookery_cluster::facts::Release;
 use rookery_executor::executor::{Origin, WokenRoom};
 use rookery_executor::room::SleeperContent;
 use rookery_gossip::MemberState;
@@ -260,9 +259,7 @@ impl Matches {
 
 /// The nodes that wake matches.
 pub(super) fn wakers(matches: &Matches) -> Vec<Taker> {
-    takers_among(matches, |member| {
-        member.state == MemberState::Ready && Release::of(member) >= Release::CURRENT
-    })
+    takers_among(matches, |member| member.state == MemberState::Ready)
 }
 
 async fn wake_batch(matches: Arc<Matches>, turns: Vec<Turn>, cause: Cause) {

@@ -1,7 +1,7 @@
 //! What a copy begins with: a snapshot that its owner sent, or the room that this node kept when it handed the match over.
 
 use rookery_executor::room::CapturedRoom;
-use rookery_protocol::peer::replication::{FORMAT_PACKED, Snapshot};
+use rookery_protocol::peer::replication::Snapshot;
 use rookery_runtime::wasm::Image;
 
 /// What a match takes besides its guest's memory: the instance, the room, and its streams.
@@ -20,7 +20,7 @@ impl CopyImage {
     pub(crate) fn into_snapshot(self) -> Box<Snapshot> {
         match self {
             Self::Received(snapshot) => snapshot,
-            Self::Kept(room) => Box::new(room.encode(FORMAT_PACKED)),
+            Self::Kept(room) => Box::new(room.encode()),
         }
     }
 

@@ -15,10 +15,8 @@ use super::plan::Plan;
 use super::requests::Requests;
 use super::samples::Histogram;
 
-/// The version that the program is tested with, and that users are asked for.
-const NODEJS_SUPPORTED: u32 = 26;
-/// Release 0.4.0 runs bots from this version on, so only older ones are refused.
-const NODEJS_MIN: u32 = 20;
+/// The oldest version of Node.js in which the bots run.
+const NODEJS_MIN: u32 = 26;
 
 /// The first gives each bot its own modules (`wasm-sdk/typescript/load/bot.ts`). The others spare the collector its helper threads and its first,
 /// small young generation: each process has one processor, and bots make mostly short-lived objects.
@@ -175,7 +173,7 @@ impl Drop for Crowd<'_> {
 }
 
 fn check_version(plan: &Plan) -> anyhow::Result<()> {
-    let needed = format!("the bots run in Node.js {NODEJS_SUPPORTED} or newer");
+    let needed = format!("the bots run in Node.js {NODEJS_MIN} or newer");
     let (program, remedy) = (plan.nodejs.display(), "install it, or name it with --nodejs");
     let said = match Command::new(&plan.nodejs).arg("--version").output() {
         Ok(output) => String::from_utf8_lossy(&output.stdout).trim().to_owned(),

@@ -79,12 +79,6 @@ impl<'p> Trials<'p> {
             played: Vec::new(),
         };
         let first = trials.read()?;
-        for (name, samples) in &first.nodes {
-            ensure!(
-                samples.sum("processors") > 0.0,
-                "{name} runs an earlier version, whose metrics lack its processor time: upgrade it"
-            );
-        }
         trials.matches_before = trials.occupancy(&first).matches;
         eprintln!("playing {} at {}", plan.module, plan.urls.join(", "));
         Ok(trials)

@@ -34,9 +34,7 @@ impl TroubleReading {
     /// Stands for a reading that could not be made.
     pub fn failed(why: &str) -> Self {
         Self {
-            gap: Some(format!(
-                "/v1/trouble, which nodes before 0.4.0 lack, could not be read: {why}"
-            )),
+            gap: Some(format!("/v1/trouble could not be read: {why}")),
             ..Self::default()
         }
     }
@@ -48,10 +46,7 @@ impl TroubleReading {
             .filter(|name| !self.nodes.contains(name))
             .cloned()
             .collect();
-        let why = format!(
-            "no counts came from {}; nodes before 0.4.0 have none",
-            missing.join(", ")
-        );
+        let why = format!("no counts came from {}", missing.join(", "));
         Self {
             gap: (!missing.is_empty()).then_some(why),
             ..self

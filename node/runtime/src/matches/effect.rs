@@ -6,7 +6,6 @@ use rookery_protocol::client::Role;
 use rookery_protocol::output::Attachment;
 use rookery_protocol::peer::TransferredPlayer;
 use rookery_protocol::{PlayerId, Seat};
-use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 /// Identifies an effect for ever, together with the match's id. The order is that in which the effects were made.
@@ -98,8 +97,6 @@ pub const FIRST_AWAITED: u32 = 1 << 31;
 #[derive(Deserialize)]
 struct BackendRequest {
     op: String,
-    key: Option<IgnoredAny>,
-    strict: Option<IgnoredAny>,
     #[serde(default)]
     ops: Vec<BackendRequest>,
 }
@@ -163,11 +160,6 @@ impl Effect {
     pub(crate) fn writes_value(&self) -> bool {
         let has_put = |request: BackendRequest| request.ops.iter().any(|op| op.op == "put");
         matches!(self, Self::StorageWrite { .. }) || self.backend_request().is_some_and(has_put)
-    }
-
-    /// Whether it is a commit that a node of 0.4.0 takes for invalid, also when it repeats one that was applied.
-    pub fn is_keyless_or_strict(&self) -> bool {
-        (self.backend_request()).is_some_and(|it| it.op == "commit" && (it.key.is_none() || it.strict.is_some()))
     }
 
     /// The target and the data of mail that may be lost.

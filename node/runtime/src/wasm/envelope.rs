@@ -1,6 +1,6 @@
 //! The form in which a mod is stored: its component behind the name of its modder. A mod's digest is that of the whole.
 //!
-//! So two modders may publish the same component, and a node of 0.4.0, which knows no confinement, takes none of them for a component.
+//! So two modders may publish the same component.
 
 use bytes::Bytes;
 use rookery_protocol::mods::is_modder_name;

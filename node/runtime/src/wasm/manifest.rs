@@ -61,7 +61,7 @@ pub const LONG_GRACE_MS_MAX: u64 = 366 * GRACE_MS_MAX as u64;
 /// A game that keeps seats for longer is played in several matches at once, such as chess by mail.
 const SHORT_GRACE_MS_MAX: u32 = 300_000;
 
-/// Replaces `grace-ms`, whose 32 bits end at 49 days. That field then has its largest value, which a node of 0.4.0 refuses.
+/// Replaces `grace-ms`, whose 32 bits end at 49 days. That field then has its largest value.
 const LONG_GRACE_KEY: &str = "long-grace-ms";
 const SLEEP_KEY: &str = "sleep-after-ms";
 

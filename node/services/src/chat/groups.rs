@@ -6,7 +6,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rookery_cluster::facts::Release;
 use rookery_cluster::retry;
 use rookery_gossip::Member;
 use rookery_protocol::peer::PeerRequest;
@@ -39,10 +38,7 @@ impl Chat {
             let name = ChannelName::Group(*group);
             nodes.extend(self.channels.step(|channels, _, _| channels.subscribers(&name)));
         }
-        let is_asked = |member: &Member| {
-            Release::of(member) >= Release::CURRENT
-                && nodes.iter().any(|node| node.as_str() == member.peer.node.as_str())
-        };
+        let is_asked = |member: &Member| nodes.iter().any(|node| node.as_str() == member.peer.node.as_str());
         let request = PeerRequest::OutOfGroups {
             removed: removed.to_vec(),
         };

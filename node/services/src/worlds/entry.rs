@@ -3,7 +3,6 @@
 //! It reads the player's place, calls the world's gate, and joins with the version that it has read. The zone then claims the place, which
 //! fails if the player has been in the world meanwhile, and all begins again. A player who has a seat is led to it.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -21,17 +20,13 @@ use rookery_protocol::peer::admission::{PlaceTicket, aborted, zone_that_needs_pl
 use rookery_session::Session;
 use rookery_session::link::{JoinOptions, SeatRequest};
 use rookery_session::listener::Listener;
-use rookery_store::{MatchStatus, ZoneRow};
 use tokio::sync::oneshot;
 
 use super::overview::name;
-use super::{CACHED_FOR, LOOK_AGAIN_AFTER, RETRY_MS, Worlds, not_online};
+use super::{CACHED_FOR, RETRY_MS, Worlds, not_online};
 
 /// How long an entry waits for the player's last zone, or for its own. Clients wait longer for an answer.
 const ENTERED_WITHIN: Duration = Duration::from_secs(8);
-
-/// How long a zone is looked for beside a node of 0.4.0. One that runs nowhere must not close the other zones.
-const FOUND_WITHIN: Duration = Duration::from_secs(2);
 
 /// The pauses between two tries. The first is about the time of a `leave` with its write.
 const PAUSE_FIRST: Duration = Duration::from_millis(4);
@@ -159,14 +154,6 @@ impl Worlds {
         let rules = settings.worlds.get(entry.world).unwrap_or(&removed);
         let gate = self.gate_of(rules).await?;
         let is_strict = rules.consistent || gate.is_some();
-        if let Some(node) = self
-            .matches
-            .older_member()
-            .filter(|_| is_strict || rules.has_patterns())
-        {
-            let why = format!("node {node} runs a release without `consistent`, the gate `enter` and zones on demand");
-            return Err(not_online(entry.world, &why).into());
-        }
         let ticket = match self.whereabouts(entry, is_strict).await? {
             Whereabouts::Nowhere(ticket) => ticket,
             Whereabouts::Seated(match_id, zone) => {
@@ -212,9 +199,6 @@ impl Worlds {
         if !is_strict && (entry.options.role == JoinRole::Spectator || !*store.up().borrow()) {
             return Ok(waived);
         }
-        if self.matches.older_member().is_some() {
-            return Ok(self.seat_by_asking(entry).await.unwrap_or(waived));
-        }
         let place = match store.place_of(player, entry.world).await {
             Ok(place) => place,
             Err(_) if !is_strict && share::refusal().is_none() => return Ok(waived),
@@ -232,34 +216,6 @@ impl Worlds {
             Answer::NoAnswer | Answer::NoOwner => "waits for",
         };
         Err(not_yet(format!("the player {why} zone {zone}")))
-    }
-
-    /// The player's seat, by the owners of all zones. Those on nodes of 0.4.0 keep no places.
-    ///
-    /// A zone that the asked node does not run may have moved, so the rows are read again until it is found.
-    async fn seat_by_asking(&self, entry: &Entry<'_>) -> Option<Whereabouts> {
-        let (until, mut age) = (Instant::now() + FOUND_WITHIN, CACHED_FOR);
-        loop {
-            let worlds = self.overview(age).await.ok()?;
-            let world = worlds.iter().find(|found| found.world == entry.world)?;
-            let rows = Vec::from_iter(world.zones.iter().filter_map(|zone| zone.row.clone()));
-            let answers = self.ask_owners(&rows, Some(entry.session.player())).await;
-            let found = || answers.values().flatten().flat_map(|here| &here.zones);
-            if let Some(match_id) = found().find(|zone| zone.seated).map(|zone| zone.target) {
-                let zone = world.zones.iter().find(|zone| zone.match_id() == Some(match_id))?;
-                return Some(Whereabouts::Seated(match_id, zone.zone.clone()));
-            }
-            let found = BTreeSet::from_iter(found().map(|zone| zone.target));
-            let is_cached = age == CACHED_FOR;
-            // A cached row may name a node that has left. A silent owner in a new row is not waited for.
-            let has_answered = |row: &ZoneRow| answers.get(&row.owner.name).is_some_and(Option::is_some);
-            let may_have_moved = |row: &ZoneRow| is_cached || (row.status == MatchStatus::Running && has_answered(row));
-            if Instant::now() >= until || !rows.iter().any(|row| !found.contains(&row.id) && may_have_moved(row)) {
-                return None;
-            }
-            age = if is_cached { Duration::ZERO } else { LOOK_AGAIN_AFTER };
-            tokio::time::sleep(age).await;
-        }
     }
 
     /// The match of the zone in which a newcomer is seated. One on demand is made only if the gate has `named` it.

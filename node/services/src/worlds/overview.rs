@@ -241,7 +241,6 @@ mod tests {
         ZoneHere {
             target: MatchId::from_parts(no, 1),
             players,
-            seated: false,
         }
     }
 

@@ -365,19 +365,18 @@ impl<L: Listener> MatchLink<L> {
                     ..session.attachment().clone()
                 },
                 is_following: options.moved_from.is_some(),
-                asked: Some(Asked {
+                asked: Asked {
                     ago_ms: now_ms.saturating_sub(pending.asked_at_ms),
                     over: pending.contested,
-                }),
+                },
                 returning: options.returning,
-                syncs: true,
-                gate: Some(verdict.clone()),
-                terms: Some(JoinTerms {
+                gate: verdict.clone(),
+                terms: JoinTerms {
                     is_unlocked: pending.is_unlocked,
                     is_aborted: session.has_aborted(pending.id),
                     via: options.via.clone(),
-                    place: Some(options.place.unwrap_or(PlaceTicket::Unread)),
-                }),
+                    place: options.place.unwrap_or(PlaceTicket::Unread),
+                },
             })),
             PendingKind::Leave { seat, number } => UpBody::Leave {
                 req,

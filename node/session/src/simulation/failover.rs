@@ -49,7 +49,7 @@ impl PrimaryIo for Sent {
     fn send_snapshot(&self, _: &NodeLife, _: MatchId, epoch: u64, at: u64, room: CapturedRoom) {
         let body = Body::Image {
             at,
-            image: room.encode(rookery_protocol::peer::replication::FORMAT_PACKED),
+            image: room.encode(),
         };
         self.messages.borrow_mut().push_back(ToBackup { epoch, body });
     }

@@ -28,7 +28,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// Checks the address, the token and the server's version.
+    /// Checks the address and the token.
     pub fn connect(client: OpsClient) -> anyhow::Result<Self> {
         let url = client.address();
         // A token for the public port must not travel in the clear because of a missing `s`.
@@ -44,10 +44,10 @@ impl Server {
         }
         let releases = match first_contact(|| client.get(RELEASES)) {
             Err(error) if is_no_route(&error) && url.starts_with("https:") => bail!(
-                "{url} takes no releases: that needs Rookery 0.4.0 with `releases.public = true`. Or go through SSH with --ops USER@HOST"
+                "{url} takes no releases: that needs `releases.public = true`. Or go through SSH with --ops USER@HOST"
             ),
             Err(error) if is_no_route(&error) => bail!(
-                "{url} takes no releases: it is older than Rookery 0.4.0, or no operators' listener. Upgrade it, or use `rookery module publish`"
+                "{url} takes no releases: it is not an operators' listener, or a proxy in front of it does not pass /v1/releases on"
             ),
             answer => answer?,
         };

@@ -169,7 +169,7 @@ async fn a_changing_file_a_redirect_and_a_wrong_port_each_stop_a_deploy_with_the
         .fails("follows no redirect");
     deploy(proxy(&desk, |route, _| route.contains("/v1/").then_some(Fault::NotFound)).await)
         .await
-        .fails("older than Rookery 0.4.0");
+        .fails("takes no releases");
     deploy(format!("--ops {}", desk.node.client_address()))
         .await
         .fails("https://HOST for the public port");

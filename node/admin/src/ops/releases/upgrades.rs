@@ -67,7 +67,7 @@ pub(super) fn api<O: Operations>() -> Api<O> {
 
 async fn list<O: Operations>(node: Node<O>, page: Result<Query<PageRequest>, QueryRejection>) -> Answer<MatchPage> {
     let modules = released(&*node.0)?;
-    // A deploy of 0.4.0 would wake each match that it is shown.
+    // Sleepers are upgraded by a route of their own, which does not wake them.
     let sleeping = Some(Sleeping::None);
     let Json(mut page) = matches(node, page.map(|Query(page)| Query(PageRequest { sleeping, ..page }))).await?;
     page.matches.retain(|view| modules.contains_key(&view.module));

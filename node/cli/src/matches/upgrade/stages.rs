@@ -250,7 +250,7 @@ impl Rollout<'_> {
             let mut live = self.live(target)?;
             live.retain(|view| view.digest != target.digest && !asked.contains(&view.id));
             // A sleeper that is waking is listed with its old version for a moment. The rows leave it out.
-            if let Some(rows) = rows.as_ref().filter(|rows| rows.behind == Some(rows.left.len() as u64)) {
+            if let Some(rows) = rows.as_ref().filter(|rows| rows.behind == rows.left.len() as u64) {
                 live.retain(|view| rows.left.iter().any(|left| left.id == view.id));
             }
             // No node lists a match that is starting or moving, or has fallen asleep since.
@@ -285,29 +285,15 @@ impl Rollout<'_> {
             let is_first = rows.is_none();
             let now = rows.insert(self.order_sleeping(target)?);
             let mut left = now.left.clone();
-            // An older node tells nothing of the rows. Its list stands in for them, and is read at least twice.
-            left.extend(unreached.iter().filter(|_| now.behind.is_none()).map(|view| LeftMatch {
-                id: view.id,
-                why: (view.status == "parked").then(|| "it is parked".into()),
-                stuck: false,
-            }));
             left.retain(|left| !self.failed.contains_key(&left.id) && !self.ended.contains(&left.id));
             for left in &mut left {
                 if let Some(why) = self.refused_at_rest.get(&left.id) {
                     (left.why, left.stuck) = (Some(why.clone()), true);
                 }
             }
-            let unlisted = (now.behind.unwrap_or_default() as usize).saturating_sub(now.left.len());
-            let is_done = left.iter().all(|left| left.stuck)
-                && (unlisted == 0 || behind.is_empty())
-                && (behind.is_empty() || !is_first || now.behind.is_some());
+            let unlisted = (now.behind as usize).saturating_sub(now.left.len());
+            let is_done = left.iter().all(|left| left.stuck) && (unlisted == 0 || behind.is_empty());
             if is_done || rounds >= ROUNDS_MAX || since.elapsed() >= REACHED_WITHIN {
-                if now.behind.is_none() {
-                    eprintln!(
-                        "warning: {}: this node is older, and cannot compare the outcome with the database; see `rookery module list`",
-                        target.title
-                    );
-                }
                 self.sleeping += now.matches;
                 self.left += left.len() + unlisted;
                 self.note_left(left, &asked, &unreached);

@@ -18,7 +18,7 @@ use super::Worker;
 use super::meter::Meter;
 use super::owned::Owned;
 use super::versions::cannot_upgrade;
-use crate::executor::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, Seats, busy};
+use crate::executor::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, busy};
 use crate::executor::new_match::{NewMatch, Origin, Restored};
 use crate::primary::Primary;
 use crate::room::{Room, RoomEffect};
@@ -449,15 +449,9 @@ impl Worker {
                     self.callbacks.keep_recording(match_id, taken);
                 }
             }
-            ControlCommand::Seats { player, reply } => {
-                let seats = slot.and_then(|slot| self.open_room(slot)).map(|room| {
-                    let part = room.game().part();
-                    Seats {
-                        players: part.human_count() as u32,
-                        is_seated: player.is_some_and(|player| part.seat_of(player).is_some()),
-                    }
-                });
-                let _ = reply.send(seats);
+            ControlCommand::PlayerCount { reply } => {
+                let room = slot.and_then(|slot| self.open_room(slot));
+                let _ = reply.send(room.map(|room| room.game().part().human_count() as u32));
             }
             ControlCommand::Standing { player, reply } => {
                 // Who has this answer relies on the index of seats and on the listing, which a match gets with its first flush.
@@ -520,10 +514,9 @@ impl Worker {
             } => {
                 let mut effects = Vec::new();
                 let mut room = Room::rebuilt(now_ms, *rebuilt, config, &mut effects);
-                if let Some(backup) = &backup {
+                if backup.is_some() {
                     // The backup's copy ends here.
                     room.begin_copying();
-                    room.set_releases([self.callbacks.replication().release_of(backup)]);
                 }
                 let slot = self.add_new(room, now_ms, metrics, tenancy);
                 if let Some(owned) = &mut self.rooms[slot] {

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use rookery_cluster::facts::Release;
 use rookery_ownership::row::FIRST_EPOCH;
 use rookery_protocol::NodeLife;
 use rookery_protocol::peer::{Down, MoveCause};
@@ -86,9 +85,6 @@ impl Worker {
         let Some(owned) = &mut self.rooms[slot] else { return };
         let is_moving = owned.suspended_ms.is_some() || owned.primary().is_some_and(Primary::is_moving);
         if is_moving || !owned.room.is_open() || owned.room.match_end().is_some() || owned.is_paused(|| self.lease) {
-            return;
-        }
-        if owned.room.game().part().is_consistent() && self.callbacks.replication().release_of(&to) < Release::CURRENT {
             return;
         }
         let now_ms = owned.match_ms(self.clock.as_micros() as u64);

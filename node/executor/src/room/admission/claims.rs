@@ -43,7 +43,7 @@ pub(in crate::room) fn asked_ms(now_ms: u64, request: &JoinRequest) -> u64 {
     if request.is_following {
         return 0;
     }
-    now_ms.saturating_sub(request.asked.map_or(0, |asked| asked.ago_ms))
+    now_ms.saturating_sub(request.asked.ago_ms)
 }
 
 /// Whether a join is by the client whose connection has the seat, or had it last, and which has resumed its session.
@@ -71,7 +71,7 @@ pub(super) fn judge(now_ms: u64, holder: Holder<'_>, request: &JoinRequest) -> C
     let is_older = holder
         .asked_ms
         .is_some_and(|held_ms| asked_ms(now_ms, request) < held_ms);
-    match request.asked.and_then(|asked| asked.over) {
+    match request.asked.over {
         _ if is_older || holder.has_won => Claim::Replaced,
         Some(over) if over >= held => Claim::Granted { number: above },
         Some(_) | None => Claim::Contested { held },
@@ -132,9 +132,11 @@ pub(in crate::room) fn judge_reclaim(
 #[cfg(test)]
 mod tests {
     use rookery_protocol::client::JoinRole;
+    use rookery_protocol::peer::admission::{GateVerdict, PlaceTicket};
     use rookery_protocol::peer::{Asked, Returning, WirePayload};
 
     use super::*;
+    use crate::room::tests::terms;
 
     fn attachment(number: u64, session: u128) -> Attachment {
         Attachment {
@@ -145,7 +147,7 @@ mod tests {
         }
     }
 
-    fn request(number: u64, session: u128, asked: Option<Asked>) -> JoinRequest {
+    fn request(number: u64, session: u128, asked: Asked) -> JoinRequest {
         JoinRequest {
             req: 1,
             player: PlayerId::from_u128(1),
@@ -156,14 +158,13 @@ mod tests {
             is_following: false,
             asked,
             returning: None,
-            syncs: true,
-            gate: None,
-            terms: None,
+            gate: GateVerdict::NotAsked,
+            terms: terms(PlaceTicket::Waived),
         }
     }
 
-    fn after(ago_ms: u64, over: Option<u64>) -> Option<Asked> {
-        Some(Asked { ago_ms, over })
+    fn after(ago_ms: u64, over: Option<u64>) -> Asked {
+        Asked { ago_ms, over }
     }
 
     /// Session 1 has the seat under number 1,000, and asked for it at 5,000. It is 10,000 now.
@@ -200,7 +201,7 @@ mod tests {
 
     #[test]
     fn nobody_is_refused_a_seat_that_nobody_holds() {
-        for asked in [None, after(0, None), after(9_000, None)] {
+        for asked in [after(0, None), after(9_000, None)] {
             for number in [1, 1_000, 9_000] {
                 let claim = judged(true, &request(number, 2, asked));
                 assert!(matches!(claim, Claim::Granted { .. }), "{number} {asked:?}: {claim:?}");

@@ -44,7 +44,7 @@ pub(in crate::room) fn occupant(part: &HostPart, request: &JoinRequest, role: Ro
         team,
         attachment: request.attachment.clone(),
         previous_seat: lapsed.map(|lapsed| lapsed.seat),
-        via: via.or_else(|| request.terms.as_ref()?.via.clone()),
+        via: via.or_else(|| request.terms.via.clone()),
     }
 }
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use rookery_protocol::peer::backfill::{Invitee, Reservation};
-use rookery_protocol::peer::replication::FORMAT;
 
 use super::*;
 
@@ -108,7 +107,7 @@ fn a_match_that_stops_asking_keeps_the_seats_that_it_has_reserved() {
 fn a_copy_has_the_reservations_and_what_is_left_of_the_request() {
     let mut room = room_of(asking());
     room.begin_copying();
-    let snapshot = room.capture_room(0).unwrap().encode(FORMAT);
+    let snapshot = room.capture_room(0).unwrap().encode();
     reserve(&mut room, 0, &[1, 2]).unwrap();
     join(&mut room, "a", 1);
     let (_, changes) = room.take_changes(0).unwrap();

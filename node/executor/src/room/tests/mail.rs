@@ -11,10 +11,12 @@ use rand_xoshiro::rand_core::{Rng, SeedableRng};
 use rookery_features::scaled;
 use rookery_protocol::client::JoinRole;
 use rookery_protocol::output::{Attachment, Audience, Body};
-use rookery_protocol::peer::{Item, JoinRequest, MailMessage, Receipt, Standing, Up, UpBody, WirePayload};
+use rookery_protocol::peer::admission::{GateVerdict, PlaceTicket};
+use rookery_protocol::peer::{Asked, Item, JoinRequest, MailMessage, Receipt, Standing, Up, UpBody, WirePayload};
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat, SessionId};
 
 use crate::player_search::{Answer, PlayerLocation, PlayerSearch, Step};
+use crate::room::tests::terms;
 use crate::room::{Absence, Resumption, Room, RoomConfig, RoomEffect};
 use rookery_runtime::matches::event::EndReason;
 use rookery_runtime::matches::machine::Match;
@@ -133,11 +135,10 @@ impl World {
                 ctx: WirePayload::Json(Bytes::from(format!("{{\"items\":{ITEMS}}}"))),
                 attachment: attachment(player),
                 is_following: false,
-                asked: None,
+                asked: Asked::default(),
                 returning: None,
-                syncs: true,
-                gate: None,
-                terms: None,
+                gate: GateVerdict::NotAsked,
+                terms: terms(PlaceTicket::Waived),
             };
             world.up(place, UpBody::Join(Box::new(request)));
         }
@@ -350,11 +351,10 @@ impl World {
             ctx: WirePayload::Absent,
             attachment: attachment(player),
             is_following: true,
-            asked: None,
+            asked: Asked::default(),
             returning: None,
-            syncs: true,
-            gate: None,
-            terms: None,
+            gate: GateVerdict::NotAsked,
+            terms: terms(PlaceTicket::Waived),
         };
         self.up(place, UpBody::Join(Box::new(request)));
     }

@@ -1,6 +1,5 @@
 //! The parts of a room, each alone: with a match, and without a room.
 
-use rookery_cluster::facts::Release;
 use rookery_protocol::client::Role;
 use rookery_protocol::peer::audience::Subscription;
 use rookery_protocol::peer::{Asked, Receipt};
@@ -52,7 +51,7 @@ fn admission_gives_a_newcomer_the_next_seat_and_asks_a_second_connection_first()
     let mut claim = |over| {
         let mut second = JoinRequest {
             attachment: attachment(9, "b"),
-            asked: Some(Asked { ago_ms: 0, over }),
+            asked: Asked { ago_ms: 0, over },
             ..join_request("b", 1)
         };
         admissions.claim(0, game.part(), (index, 1), &mut second, &mut streams)
@@ -131,7 +130,7 @@ fn saving_stores_images_for_a_minute_after_a_save_has_failed() {
 }
 
 #[test]
-fn copying_sends_the_rooms_state_only_after_a_change_and_knows_the_oldest_release() {
+fn copying_sends_the_rooms_state_only_after_a_change() {
     let ((mut game, mut streams), mut copying) = (seated(), Copying::new());
     game.begin_copying();
     let progress = Progress {
@@ -152,12 +151,6 @@ fn copying_sends_the_rooms_state_only_after_a_change_and_knows_the_oldest_releas
     assert_eq!(take(&mut copying, &mut game), Some((1, false)));
     copying.mark_changed();
     assert_eq!(take(&mut copying, &mut game), Some((0, true)));
-
-    let newer = Release::parse("9.0.0").unwrap();
-    copying.set_releases([newer, Release::PREVIOUS]);
-    assert_eq!(copying.oldest_release(), Release::PREVIOUS);
-    copying.set_releases([newer]);
-    assert_eq!(copying.oldest_release(), Release::CURRENT);
 }
 
 #[test]

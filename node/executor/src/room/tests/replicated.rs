@@ -206,10 +206,7 @@ fn no_write_is_on_its_way_while_the_epoch_changes() {
 fn copied(module: &Module, inputs: &[&'static str]) -> (Room, Vec<RoomEffect>) {
     let mut room = room_of(module);
     room.begin_copying();
-    let snapshot = room
-        .capture_room(0)
-        .unwrap()
-        .encode(rookery_protocol::peer::replication::FORMAT);
+    let snapshot = room.capture_room(0).unwrap().encode();
     join(&mut room, "a", 1);
     for (n, data) in (1..).zip(inputs) {
         numbered(&mut room, n, data);

@@ -23,8 +23,7 @@ fn a_client_whose_answer_was_lost_can_ask_again_for_what_it_missed() {
         frames(&mut room);
     }
     let request = JoinRequest {
-        syncs: true,
-        gate: None,
+        gate: GateVerdict::NotAsked,
         req: 3,
         player: player(2),
         name: "p2".into(),
@@ -32,13 +31,13 @@ fn a_client_whose_answer_was_lost_can_ask_again_for_what_it_missed() {
         ctx: WirePayload::Absent,
         attachment: attachment(3, "a"),
         is_following: false,
-        asked: None,
+        asked: Asked::default(),
         returning: Some(Returning {
             seq,
             session: Some(SessionId::from_u128(2)),
             keeps_seat: true,
         }),
-        terms: None,
+        terms: terms(PlaceTicket::Waived),
     };
     say(&mut room, 1_000, "a", UpBody::Join(Box::new(request)));
     let last = frames(&mut room).last().expect("the answer").1.last;
@@ -57,7 +56,7 @@ fn a_slow_copy_of_a_refused_join_does_not_take_the_seat_from_the_newer_connectio
         let request = JoinRequest {
             req,
             attachment: attachment(session, from),
-            asked: Some(Asked { ago_ms, over }),
+            asked: Asked { ago_ms, over },
             ..join_request(from, 1)
         };
         say(&mut room, now_ms, from, UpBody::Join(Box::new(request)));
@@ -90,7 +89,7 @@ fn a_join_wins_over_a_connection_that_follows_a_transfer_in_whichever_order_they
                 req: 7,
                 attachment: attachment(session, from),
                 is_following,
-                asked: Some(Asked { ago_ms, over }),
+                asked: Asked { ago_ms, over },
                 ..join_request(from, 1)
             };
             say(&mut room, now_ms, from, UpBody::Join(Box::new(request)));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 use rookery_protocol::Digest;
 use rookery_protocol::peer::UpgradeState;
-use rookery_protocol::peer::replication::{Changes, FORMAT, Snapshot};
+use rookery_protocol::peer::replication::{Changes, Snapshot};
 use rookery_test_guest::{TAPE_APPEND, breaking_tape, tape};
 
 use super::*;
@@ -36,7 +36,7 @@ impl Played {
         let mut room = room_of(module);
         room.config.version = module.manifest().version.as_str().into();
         room.begin_copying();
-        let snapshot = room.capture_room(0).unwrap().encode(FORMAT);
+        let snapshot = room.capture_room(0).unwrap().encode();
         join(&mut room, "a", 1);
         let mut played = Self {
             room,

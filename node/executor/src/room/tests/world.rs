@@ -13,8 +13,8 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 use rookery_features::scaled;
 use rookery_protocol::client::LeaveReason;
-use rookery_protocol::peer::admission::{JoinTerms, PlaceTicket};
-use rookery_protocol::peer::replication::{Changes, FORMAT_PACKED, Snapshot};
+use rookery_protocol::peer::admission::PlaceTicket;
+use rookery_protocol::peer::replication::{Changes, Snapshot};
 use rookery_protocol::peer::{self, JoinRequest, MailMessage, Receipt, Up, UpBody, WirePayload};
 use rookery_protocol::{MatchId, PlayerId};
 use rookery_runtime::matches::effect::{Effect, EffectId};
@@ -26,7 +26,7 @@ use rookery_runtime::wasm::{Engine, EngineConfig, Module};
 use rookery_script::{ENGINE, Project};
 
 use self::store::Store;
-use super::{config, join_request, life, player};
+use super::{config, join_request, life, player, terms};
 use crate::room::{Absence, Kin, LogWrite, Rebuilt, Resumption, Room, RoomConfig, RoomEffect};
 use crate::saver::zones::encode;
 
@@ -217,7 +217,7 @@ impl World {
     fn take_over(&mut self, at: usize) {
         let now_ms = self.now_ms - self.zones[at].behind_ms;
         let Some(mut room) = self.depose(at) else { return };
-        let rebuilt = rebuild(&room.capture_room(now_ms).unwrap().encode(FORMAT_PACKED), &[]);
+        let rebuilt = rebuild(&room.capture_room(now_ms).unwrap().encode(), &[]);
         let room = Room::rebuilt(rebuilt.part().now_ms(), rebuilt, self.config(at), &mut Vec::new());
         self.count("take-overs");
         self.open(at, room);
@@ -404,10 +404,7 @@ impl World {
                     let request = JoinRequest {
                         req: self.now_ms,
                         ctx: WirePayload::Json(bag.clone()),
-                        terms: Some(JoinTerms {
-                            place: Some(PlaceTicket::Free { version }),
-                            ..JoinTerms::default()
-                        }),
+                        terms: terms(PlaceTicket::Free { version }),
                         ..join_request("gateway", device.player)
                     };
                     self.step(device.zone, |room, now_ms, out| {

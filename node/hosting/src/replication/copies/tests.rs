@@ -1,7 +1,6 @@
 use crate::owner::capacity::Capacity;
 use rookery_executor::room::{Room, RoomConfig};
 use rookery_ownership::message::Batch;
-use rookery_protocol::peer::replication::FORMAT_PACKED;
 use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::StartRecord;
 use rookery_runtime::wasm::{Engine, EngineConfig};
@@ -39,7 +38,7 @@ impl Pair {
         room.open(0, &mut Vec::new());
         room.begin_copying();
         room.take_changes(0);
-        let image = CopyImage::Received(Box::new(room.capture_room(0).unwrap().encode(FORMAT_PACKED)));
+        let image = CopyImage::Received(Box::new(room.capture_room(0).unwrap().encode()));
         let mut pair = Self {
             room,
             copies: Copies::new(life("backup")),

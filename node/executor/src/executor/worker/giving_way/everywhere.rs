@@ -212,7 +212,7 @@ impl Triplets {
         self.push([link_lost, save, image, EachMatch::DoubtSaves, EachMatch::HoldSeats].map(Command::Every));
         let settings = "[worlds.w.zones]\ntown = 'm'\n'dungeon-*' = { module = 'm', empty_after = '1h' }";
         let settings = Arc::new(rookery_config::GameSettings::parse(settings).unwrap());
-        let rules = WorldRules::new(&Default::default(), settings, false);
+        let rules = WorldRules::new(&Default::default(), settings);
         self.push([Command::Every(EachMatch::Worlds(Arc::new(rules)))]);
         self.tell(|_| RoomCommand::Mail(MailCommand::Resend));
         let (epoch, written) = (1, true);
