@@ -5,7 +5,7 @@
 #     scripts/chaos migrate [--rows 10000000] [WORD...]
 #
 # --rows is the number of values; players, lines of chat and the backend's tables have a tenth as many rows each. With words, only the runs
-# with one of them in their names (sqlite, postgres, 8de8104, e088785c). Ten million values need about 10 GB in TMPDIR.
+# with one of them in their names (sqlite, postgres, 8de8104, 3254a044). Ten million values need about 10 GB in TMPDIR.
 # ROOKERY_BIN is used instead of the dev build, and ROOKERY_MIGRATE_RUNS instead of the built tests. Of 8de8104 no binary runs:
 # only its statements are issued.
 # Exits 1 when a statement of the older node has failed, or has waited for a second.
@@ -25,7 +25,7 @@ while (($# > 0)); do
         --help) sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' scripts/chaos.d/migrate.sh && exit ;;
         --rows) rows=${2:-} && shift ;;
         sqlite | postgres) words+=("at_size::a_$1") ;;
-        8de8104 | e088785c) words+=("of_$1_is_upgraded") ;;
+        8de8104 | 3254a044) words+=("of_$1_is_upgraded") ;;
         *) refuse "there is no option or run $1; see --help" ;;
     esac
     [[ $rows =~ ^[1-9][0-9]{2,9}$ ]] || refuse "--rows is a number, 100 or more"

@@ -13,7 +13,7 @@ select_crate() {
         *) steps=(unit) ;;
     esac
     # A test that is asked for by name runs whichever step it belongs to.
-    [[ -z $2 || ${steps[0]} == unit ]] || steps+=(slow upgrade earlier)
+    [[ -z $2 || ${steps[0]} == unit ]] || steps+=(slow upgrade)
 }
 
 # crate_of FILE: the crate in whose directory a file lies, if any.
@@ -74,7 +74,7 @@ select_changed() {
             deploy/* | tests/packages/*) steps+=(scripts packages) changed+=(rookery-tests) ;;
             tests/networks/* | scripts/checks/networks) steps+=(shell scripts networks) ;;
             tests/rig/*) steps+=(scripts networks client probes csharp godot browser packages manual upgrade slow world lives realm operator toolchains) changed+=(rookery-tests) ;;
-            tests/launch/*) steps+=(scripts upgrade slow earlier world lives realm operator) changed+=(rookery-tests) ;;
+            tests/launch/*) steps+=(scripts upgrade slow world lives realm operator) changed+=(rookery-tests) ;;
             tests/world/lives/line.mjs) steps+=(realm operator) ;;&
             tests/world/lives*) steps+=(scripts lives) ;;
             tests/world/realm*) steps+=(scripts realm operator) ;;

@@ -11,10 +11,8 @@ tests_that_need() {
 }
 
 slow="($(sed -nE 's/^([^# ]+).*/test(\1) | /p' scripts/test.d/slow.txt | tr -d '\n')none())"
+# These run after the other steps, so that the released version is built while those wait.
 released="($(tests_that_need released))"
-earlier="($(tests_that_need earlier))"
-# These run after the other steps, so that the older versions are built while those wait.
-with_older="($released | $earlier)"
 from_source="($(tests_that_need rebuilt))"
 # One test on real processes for each promise that CONTRIBUTING.md lists.
 promises=$(sed -n '/^| promise | test in/,/^$/p' CONTRIBUTING.md | grep -oP '\w+(?=…)' | sed 's/.*/test(&)/' | paste -sd '|')
@@ -24,9 +22,8 @@ declare -A tests_of=(
     [promises]="binary(layers) | ((binary(cluster) | binary(chaos)) & ($promises))"
     [cluster]="$processes - binary(upgrade) - $released - test(measured) - $slow"
     [measured]="($processes & test(measured)) - $slow"
-    [slow]="$slow - $earlier"
-    [upgrade]="(binary(upgrade) | $released) - $earlier - $slow"
-    [earlier]=$earlier
+    [slow]=$slow
+    [upgrade]="(binary(upgrade) | $released) - $slow"
     [rebuilt]='package(rookery-runtime) & (test(examples) | test(conformance))'
 )
 
@@ -46,7 +43,7 @@ has_queue() { asked "${queued[@]}" && [ -e "$bin/packages.json" ]; }
 build_server() {
     if [ -n "${ROOKERY_BIN:-}" ] && [[ ${steps[*]} =~ ^(csharp|godot|manual|world|lives|realm|operator|online|networks)$ ]]; then
         [ "$ROOKERY_BIN" -ef "$bin/rookery" ] || cp --remove-destination "$ROOKERY_BIN" "$bin/rookery" || return
-    elif asked promises cluster measured slow upgrade earlier rebuilt guests types packages networks toolchains bench portable "${playing[@]}"; then
+    elif asked promises cluster measured slow upgrade rebuilt guests types packages networks toolchains bench portable "${playing[@]}"; then
         echo 'building the server'
         cargo build --locked --bins -p rookery -p rookery-tests -p rookery-mesh-tests -p rookery-component -p rookery-features || return
         ! asked probes || { cargo build --locked -p rookery-client --example probe && cp --remove-destination "$target/debug/examples/probe" "$bin/"; } || return
@@ -56,10 +53,7 @@ build_server() {
 
 build_modules() { ! asked rebuilt || quietly=yes timed modules build_guests; }
 
-build_older_versions() {
-    ! { is_queued "$released" || asked networks; } || timed released scripts/tools/released
-    ! is_queued "$earlier" || timed earlier scripts/tools/released --earlier
-}
+build_released() { ! { is_queued "$released" || asked networks; } || timed released scripts/tools/released; }
 
 # The example modules from source, and the conformance match in the languages whose compilers are here.
 build_guests() {
@@ -136,15 +130,13 @@ run_queue() {
         rebuilt=$(printf '%s:' "$target"/languages/*.wasm)
         export ROOKERY_REBUILT_MODULES=$target/modules ROOKERY_CONFORMANCE=${rebuilt%:}
     fi
-    ! is_queued "$with_older" || export NEXTEST_NO_TESTS=pass
-    run_queued "not $with_older"
+    ! is_queued "$released" || export NEXTEST_NO_TESTS=pass
+    run_queued "not $released"
 }
 
-run_queue_with_older() {
+run_queue_with_released() {
     local program
-    ! is_queued "$released" || { program=$(scripts/tools/released) && export ROOKERY_RELEASED=${program%/*}; } || return
-    ! is_queued "$earlier" || { program=$(scripts/tools/released --earlier) && export ROOKERY_EARLIER=${program%/*}; } || return
-    run_queued "$with_older"
+    program=$(scripts/tools/released) && ROOKERY_RELEASED=${program%/*} run_queued "$released"
 }
 
 # The mesh in virtual time, a process for each seed.

@@ -46,7 +46,7 @@ install_tools() {
     local wanted=()
     ! asked unit cluster portable || wanted+=(promtool:prometheus)
     ! asked cluster measured slow portable || wanted+=(nginx:nginx-light haproxy:haproxy pgbouncer:pgbouncer pebble:pebble ip:iproute2)
-    ! asked unit cluster slow upgrade earlier client probes csharp godot scripts types browser packages manual world lives realm operator toolchains portable windows online networks ||
+    ! asked unit cluster slow upgrade client probes csharp godot scripts types browser packages manual world lives realm operator toolchains portable windows online networks ||
         has_nodejs || return
     ! asked cluster portable || wanted+=(ssh:openssh-client /usr/sbin/sshd:openssh-server)
     ! asked csharp browser packages manual windows || wanted+=(chromium:chromium)
@@ -58,7 +58,7 @@ install_tools() {
     ! asked godot || python3 -c 'import ensurepip' 2> /dev/null || wanted+=(python3-venv:python3-venv)
     ! asked shell workflows || wanted+=(shellcheck:shellcheck)
     from_debian "${wanted[@]}" || return
-    ! asked unit promises cluster measured slow upgrade earlier rebuilt sim portable || for_cargo cargo-nextest 0.9.143 || return
+    ! asked unit promises cluster measured slow upgrade rebuilt sim portable || for_cargo cargo-nextest 0.9.143 || return
     ! asked csharp || install_dotnet || return
     # The short form exports nothing.
     ! asked godot || { if [ -n "${is_short:-}" ]; then install_godot; else install_godot template; fi && install_gdtoolkit; } || return
@@ -66,7 +66,7 @@ install_tools() {
     ! asked kubernetes || install_kubernetes || echo 'kube-apiserver, kubectl and etcd are needed: install them, or micromamba'
     ! asked licences || for_cargo cargo-deny 0.19.0 || return
     # Once for all steps, some of which run side by side.
-    if asked slow upgrade earlier client probes csharp godot scripts types browser packages manual world lives realm operator portable windows && [ ! clients/typescript/node_modules/.package-lock.json -nt clients/typescript/package-lock.json ]; then
+    if asked slow upgrade client probes csharp godot scripts types browser packages manual world lives realm operator portable windows && [ ! clients/typescript/node_modules/.package-lock.json -nt clients/typescript/package-lock.json ]; then
         npm --prefix clients/typescript ci --no-audit --no-fund
     fi
 }

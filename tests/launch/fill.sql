@@ -1,4 +1,4 @@
--- Fills a database in the schema of 0.4.0, in which the module `cards` is published. psql's variable `players` is a multiple of
+-- Fills a database in the released schema, in which the module `cards` is published. psql's variable `players` is a multiple of
 -- 100. players.mjs knows the id, the device and the gold of player `i` too.
 
 set jit = off;

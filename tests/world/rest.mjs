@@ -23,8 +23,8 @@ import { Postgres, storeUrl } from "./rig/postgres.mjs";
 import { threadUsage } from "./rig/processes.mjs";
 import { Site, say } from "./rig/site.mjs";
 
-/** The most of the released build's CPU time. They hold beside 0.4.0, whose timers never rest. */
-const RATIO_MAX = { alone: 1 / 4, cluster: 1 / 3 };
+/** The most of the released build's CPU time. The tenth is for noise. */
+const RATIO_MAX = { alone: 1.1, cluster: 1.1 };
 
 const numbers = { nodes: [24, 2, 200], rounds: [3, 1, 100], warmup: [20, 1, 600], seconds: [30, 1, 3600], watch: [600, 0, 86_400] };
 const options = readOptions({ numbers, parts: Object.keys(RATIO_MAX) });

@@ -11,7 +11,7 @@ import * as recipes from "../rig/recipes.mjs";
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 
 /**
- * The first node looks for nobody, and the other two are of the other version. The release listens as its own manual says.
+ * The first node looks for nobody, and the other two are of the other version.
  * @type {(first: "released" | "new", key: "cluster.seeds" | "cluster.dns") => import("../cases.mjs").Case}
  */
 const joining = (first, key) => async (site) => {
@@ -20,7 +20,7 @@ const joining = (first, key) => async (site) => {
   names.set("rookery.example.net", [seed.machine.address]);
   for (const node of nodes) node.set({ "cluster.seeds": "[]" });
   for (const node of newcomers) node.set({ [key]: `${key === "cluster.dns" ? "rookery.example.net" : seed.machine.address}:7701` });
-  for (const node of first === "released" ? [seed] : newcomers) node.set({ "listen.peer": "0.0.0.0:7701" }).binary = site.options.released;
+  for (const node of first === "released" ? [seed] : newcomers) node.binary = site.options.released;
   await formCluster([seed]);
   await formCluster(nodes);
   // The seed would not find the others again after a kill.

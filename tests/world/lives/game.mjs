@@ -20,8 +20,7 @@ export async function buildDuel({ binary, logs, sleep }) {
   cpSync(new URL("duel.ts", import.meta.url), source);
   writeFileSync(config, CONFIG);
   mkdirSync(compiled);
-  // 0.3.0 refuses a manifest with keys that it does not know.
-  const keys = (await command(binary, "--version")).stdout.includes(" 0.3.0") ? {} : { comeBack: true };
+  const keys = { comeBack: true };
   if (sleep) Object.assign(keys, { durability: "stored", sleepAfterMs: 1 });
   const modules = [];
   for (const version of ["1.0.0", "2.0.0"]) {

@@ -16,11 +16,11 @@ export class Page {
   }
 
   /**
-   * The match to go back to. The client of 0.3.0 cannot ask.
+   * The match to go back to.
    * @returns {Promise<string | undefined>}
    */
   async current() {
-    const { seats = [], lapsed = [], reserved = [] } = (await this.game.current?.()) ?? {};
+    const { seats, lapsed, reserved } = await this.game.current();
     return [...seats, ...lapsed, ...reserved][0]?.match;
   }
 

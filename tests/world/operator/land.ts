@@ -1,5 +1,5 @@
 // The game of `scripts/chaos operator`: zones with doors, ordinary matches, and a shop. Each answer names the build that gave it.
-// It uses nothing that 0.4.0 lacks. game.mjs writes edition.ts beside a copy.
+// game.mjs writes edition.ts beside a copy.
 
 import type { Context, Manifest, Player, Seat } from "rookery";
 import { EDITION } from "./edition.ts";

@@ -56,8 +56,7 @@ export function* troubleIsTold(run, sighting) {
     const fact = `${during} ${node} cannot write${kind === "cut" ? " while its peers can" : ""}`;
     if (!says(new RegExp(`^${node}: (it cannot write|the store)`))) yield ["status", `${fact}, and its text does not say so`];
     if (!/store/.test(view?.why)) yield ["status", `${fact}, and its JSON does not say so`];
-    // The rules of 0.4.0 have one alert for both.
-    const alert = kind === "cut" && "RookeryNodeCannotWrite" in run.windows ? "RookeryNodeCannotWrite" : "RookeryStoreDown";
+    const alert = kind === "cut" ? "RookeryNodeCannotWrite" : "RookeryStoreDown";
     if (!hasFired(run, alert, sighting, node)) yield ["silent", `${fact}, and ${alert} does not fire`];
     const last = run.probes.findLast((probe) => probe.node === node && probe.status && probe.at + probe.ms <= to);
     if (kind === "cut" && last?.status !== 503) yield ["readyz", `${fact}, and it answers ${last?.status}`];

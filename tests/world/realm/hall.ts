@@ -1,4 +1,4 @@
-// A ticking zone with one door, for `scripts/chaos realm --doors`. It uses nothing that 0.4.0 lacks.
+// A ticking zone with one door, for `scripts/chaos realm --doors`.
 
 import type { Context, Manifest, Player, Seat, Setup } from "rookery";
 
