@@ -1,7 +1,6 @@
 //! Logs: one line for each event, on stderr, as text or JSON. Standard output is reserved for the results of commands.
 
 mod json;
-mod targets;
 
 use tracing::Subscriber;
 use tracing_subscriber::filter::Targets;
@@ -13,8 +12,8 @@ use tracing_subscriber::{EnvFilter, Layer, Registry};
 
 use crate::traces::{self, Traces};
 
-/// The log filter if none is set: our own events, and warnings of libraries.
-pub const DEFAULT_LEVEL: &str = "warn,rookery=info,rookery_gossip=info";
+/// The log filter if none is set: our own events, and warnings of libraries. A target is a prefix, so `rookery` covers all our crates.
+pub const DEFAULT_LEVEL: &str = "warn,rookery=info";
 
 /// How log lines are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
@@ -37,18 +36,13 @@ pub struct LevelError {
 
 /// Starts logging for this process, and exports traces if there is a collector. Further calls change nothing.
 pub fn init(format: LogFormat, level: &str, traces: Option<&Traces>) -> Result<(), LevelError> {
-    let filter = EnvFilter::builder()
-        .parse(targets::with_own_paths(level))
-        .map_err(|source| LevelError {
-            level: level.into(),
-            source,
-        })?;
+    let filter = EnvFilter::builder().parse(level).map_err(|source| LevelError {
+        level: level.into(),
+        source,
+    })?;
     let lines = fmt::layer().with_writer(std::io::stderr);
     let lines = match format {
-        LogFormat::Text => lines
-            .with_ansi(rookery_platform::process::stderr_has_colours())
-            .event_format(targets::TextLines)
-            .boxed(),
+        LogFormat::Text => lines.with_ansi(rookery_platform::process::stderr_has_colours()).boxed(),
         LogFormat::Json => json_layer().with_writer(std::io::stderr).boxed(),
     };
     // A process has only one subscriber. In tests an earlier one may exist.

@@ -9,7 +9,7 @@ use rookery_tools::demo;
 use super::log_options::LogOptions;
 
 /// The default log level: warnings, except that the limit of open files is too low for a crowd.
-const LEVEL: &str = "warn,rookery::node::open_files=error";
+const LEVEL: &str = "warn,rookery_server::open_files=error";
 
 /// Start a cluster of real nodes on loopback with the example modules and some bots, to play on and to watch.
 #[derive(Debug, Args)]

@@ -18,7 +18,7 @@ use super::log_options::LogOptions;
 use super::new::BadArgument;
 
 /// The default log level for authors: warnings but those about crowds, and everything that match logic logs.
-const LEVEL: &str = "warn,module=debug,rookery::node::open_files=error";
+const LEVEL: &str = "warn,module=debug,rookery_server::open_files=error";
 
 /// Play a game while you write it: as several players, and with each change put under the running matches.
 #[derive(Debug, Args)]

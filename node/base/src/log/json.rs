@@ -40,7 +40,7 @@ where
         let mut object = Map::new();
         object.insert("timestamp".into(), at.into());
         object.insert("level".into(), metadata.level().as_str().into());
-        object.insert("target".into(), super::targets::public(metadata.target()).into());
+        object.insert("target".into(), metadata.target().into());
         object.insert(MESSAGE.into(), fields.message.into());
         object.extend(fields.rest);
         if let Some(span) = context.lookup_current() {
@@ -182,7 +182,7 @@ mod tests {
         assert_eq!(object["message"], "a match was not created");
         assert_eq!(object["said"], "no \"such\" key\n");
         assert_eq!((&object["event"], &object["level"]), (&7.into(), &"WARN".into()));
-        assert_eq!(object["target"], "rookery::base::log::json::tests");
+        assert_eq!(object["target"], "rookery_base::log::json::tests");
         assert_eq!(line.lines().count(), 1);
     }
 
