@@ -58,11 +58,10 @@ impl CertificateFiles {
     }
 }
 
-/// The lines as parsers want them. PEM is ASCII: a byte-order mark, the zeros of UTF-16 and space around a line mean nothing in it.
+/// Decodes a PEM file in UTF-8 or UTF-16, and trims its lines for rustls. Files that were joined have byte-order marks inside.
 fn as_pem(bytes: &[u8]) -> Vec<u8> {
-    let ascii: Vec<u8> = bytes.iter().copied().filter(|byte| matches!(byte, 1..=0x7f)).collect();
-    let lines = ascii.split(|byte| matches!(byte, b'\n' | b'\r'));
-    lines.flat_map(|line| [line.trim_ascii(), b"\n"].concat()).collect()
+    let text = encoding_rs::UTF_8.decode(bytes).0.replace('\u{feff}', "");
+    text.lines().map(str::trim).collect::<Vec<_>>().join("\n").into()
 }
 
 /// What stands in the files. Has no `Debug`: one of them is a private key.

@@ -132,7 +132,7 @@ impl KeySet {
 
     /// Reads keys that check a token's signature and times, but neither `iss` nor `aud`.
     pub(super) fn read_for_any_issuer(published: &[u8]) -> Result<Self, String> {
-        let json = text::decode(published.to_vec()).ok();
+        let json = text::decode(published).ok();
         let json = json.and_then(|text| serde_json::from_str::<Value>(&text).ok());
         let found = match json {
             Some(set) => from_set(set)?,

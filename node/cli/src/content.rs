@@ -191,7 +191,7 @@ fn check_json(file: &Path, bytes: &[u8]) -> anyhow::Result<()> {
                 file.display()
             )
         };
-        let text = rookery_config::text::decode(bytes.to_vec()).with_context(wrong)?;
+        let text = rookery_config::text::decode(bytes).with_context(wrong)?;
         serde_json::from_str::<serde::de::IgnoredAny>(&text).with_context(wrong)?;
     }
     Ok(())

@@ -216,7 +216,7 @@ fn as_saved(body: Bytes) -> Bytes {
     if !matches!(body[..], [0xef, 0xbb, 0xbf, ..] | [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
         return body;
     }
-    match rookery_config::text::decode(body.to_vec()) {
+    match rookery_config::text::decode(&body) {
         Ok(text) if serde_json::from_str::<serde::de::IgnoredAny>(&text).is_ok() => text.into(),
         Ok(_) | Err(_) => body,
     }

@@ -16,7 +16,7 @@ const WANTED: &str =
 impl KeySet {
     /// Reads those of a platform's public keys that fit its algorithm.
     pub(crate) fn of_platform(published: &[u8], algorithm: Algorithm) -> Result<Self, String> {
-        let text = text::decode(published.to_vec()).map_err(|_| WANTED)?;
+        let text = text::decode(published).map_err(|_| WANTED)?;
         let found = match serde_json::from_str::<Value>(&text) {
             Ok(json) => from_json(json)?,
             Err(_) => from_text(&text)?,
