@@ -25,11 +25,12 @@ impl SealingKeys {
             LessSafeKey::new(UnboundKey::new(&CHACHA20_POLY1305, &keys.key_for(PURPOSE)).expect("it has 32 bytes"))
         };
         let data_dir = &config.node.data_dir;
-        Ok(match config.cluster_secrets() {
-            Some((own, other)) => Self {
-                current: [own, other]
+        Ok(match &config.cluster.secret {
+            Some(own) => Self {
+                current: std::iter::once(own)
+                    .chain(&config.cluster.secret_next)
                     .map(|secret| key(TokenKeys::of_cluster(secret.expose().as_bytes(), None)))
-                    .into(),
+                    .collect(),
                 former: TokenKeys::left_in(data_dir).map(key),
             },
             None => Self {

@@ -23,7 +23,6 @@ mod record;
 mod reference;
 mod releases;
 mod rules;
-mod secrets;
 mod sections;
 mod setting;
 pub mod signature;

@@ -18,7 +18,7 @@ use super::sections::{AuthSection, Config, Registration};
 use super::setting::list_items;
 use super::tables::{Queue, World};
 use super::units::{MODULE_BYTES_MAX, Secret, print_duration};
-use super::{secrets, text, urls};
+use super::{text, urls};
 
 /// The largest value of shared content that any configuration allows. `content.value` sets the actual limit.
 pub const CONTENT_BYTES_MAX: usize = 16 << 20;
@@ -59,6 +59,21 @@ pub(super) fn read_secret_files(config: &mut Config, faults: &mut Faults) {
         &cluster.secret_next_file,
         faults,
     );
+    // Due for removal when nodes of 0.5.0 can no longer join.
+    for (key, file) in [
+        ("cluster.secret_file", &cluster.secret_file),
+        ("cluster.secret_next_file", &cluster.secret_next_file),
+    ] {
+        if file
+            .iter()
+            .flat_map(std::fs::read)
+            .any(|bytes| bytes.starts_with("\u{feff}".as_bytes()))
+        {
+            let problem = "begins with a byte-order mark, which only 0.5.0 counts as part of the secret: this node refuses nodes of \
+                           0.5.0 that read this file, and their access tokens. Save it without the mark, and restart those nodes first";
+            faults.warn(&Source::Rule, key, problem);
+        }
+    }
     read_secret_file("ops.token", &mut config.ops.token, &config.ops.token_file, faults);
     // HTTP does not transmit white space around a token.
     if let Some(token) = &mut config.ops.token {
@@ -69,10 +84,10 @@ pub(super) fn read_secret_files(config: &mut Config, faults: &mut Faults) {
 /// Warns of white space and quotation marks around a secret that is set directly. They count as part of it, as in
 /// earlier versions, because nodes of both versions must agree on the secret.
 fn warn_of_whitespace(key: &str, secret: &Secret, faults: &mut Faults) {
-    let text = secrets::without_mark(secret);
+    let text = secret.expose();
     if text != text::secret(text) || text != urls::unquoted(text) {
-        let problem = "has space, a line end or quotation marks around it, which count as part of the secret: a node that reads it \
-                       from a file has another one";
+        let problem = "has space, a line end, a byte-order mark or quotation marks around it, which count as part of the secret: \
+                       a node that reads it from a file has another one";
         faults.warn(&Source::Rule, key, problem);
     }
 }
@@ -85,9 +100,6 @@ pub(super) fn read_secret_file(key: &str, secret: &mut Option<Secret>, file: &Op
         return;
     }
     match text::read(path) {
-        Ok(text) if key.starts_with("cluster.") && secrets::is_marked(path) => {
-            *secret = Some(secrets::with_mark(text::secret(&text)));
-        }
         Ok(text) => *secret = Some(text::secret(&text).into()),
         Err(error) => faults.rule(&file_key, format!("{} {error}", path.display())),
     }

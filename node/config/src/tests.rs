@@ -700,7 +700,7 @@ fn configurations_and_secrets_are_read_as_editors_save_them() {
         std::fs::write(&file, bytes).unwrap();
         for (secret_form, bytes) in text::as_saved(&format!("{SECRET}\n")) {
             std::fs::write(&secret, bytes).unwrap();
-            let config = Config::load(Sources {
+            let (config, warnings) = Config::load_with_warnings(Sources {
                 file: Some(file.clone()),
                 ..Sources::default()
             })
@@ -711,15 +711,15 @@ fn configurations_and_secrets_are_read_as_editors_save_them() {
                 SECRET,
                 "{form}, {secret_form}"
             );
-            // Nodes whose secret files differ only in form accept each other, and also nodes of the first release,
-            // which took a byte-order mark for a part of the secret.
-            let (own, other) = config.cluster_secrets().unwrap();
-            let marked = format!("\u{feff}{SECRET}");
-            let expected = match secret_form {
-                "a mark" | "both" => [marked.as_str(), SECRET],
-                _ => [SECRET, marked.as_str()],
-            };
-            assert_eq!([own.expose(), other.expose()], expected, "{form}, {secret_form}");
+            assert_eq!(config.cluster.secret, Some(SECRET.into()), "{form}, {secret_form}");
+            let is_warned = warnings
+                .iter()
+                .any(|warning| warning.to_string().contains("byte-order mark"));
+            assert_eq!(
+                is_warned,
+                matches!(secret_form, "a mark" | "both"),
+                "{form}, {secret_form}"
+            );
         }
     }
     std::fs::write(&file, b"[cluster]\nname = \"zo\xeb\"").unwrap();

@@ -9,8 +9,9 @@ use rookery_config::{Config, Registration};
 pub(super) fn auth_options(config: &Config, metrics: &Metrics) -> anyhow::Result<AuthOptions> {
     let faults = Providers::key_faults(&config.providers);
     anyhow::ensure!(faults.is_empty(), "{}", faults.join("; "));
-    let keys = match config.cluster_secrets() {
-        Some((secret, other)) => TokenKeys::of_cluster(secret.expose().as_bytes(), Some(other.expose().as_bytes())),
+    let next = config.cluster.secret_next.as_ref().map(|next| next.expose().as_bytes());
+    let keys = match &config.cluster.secret {
+        Some(secret) => TokenKeys::of_cluster(secret.expose().as_bytes(), next),
         None => TokenKeys::of_node(&config.node.data_dir)?,
     };
     let policy = match issuer(config)? {

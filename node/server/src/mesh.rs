@@ -19,14 +19,15 @@ pub(super) fn config(
     bound: SocketAddr,
 ) -> anyhow::Result<rookery_gossip::Config> {
     let cluster = &config.cluster;
-    let (secret, secret_next) = match config.cluster_secrets() {
-        Some((secret, other)) => (
-            rookery_gossip::Secret::new(secret.expose())?,
-            Some(rookery_gossip::Secret::new(other.expose())?),
-        ),
+    let secret = match &cluster.secret {
+        Some(secret) => rookery_gossip::Secret::new(secret.expose())?,
         // Without a cluster secret the node is alone: nobody can know a random one, so no other node gets in.
-        None => (rookery_gossip::Secret::new(rand::random::<[u8; 32]>())?, None),
+        None => rookery_gossip::Secret::new(rand::random::<[u8; 32]>())?,
     };
+    let next = cluster.secret_next.as_ref();
+    let secret_next = next
+        .map(|next| rookery_gossip::Secret::new(next.expose()))
+        .transpose()?;
     Ok(rookery_gossip::Config {
         node: local.name.as_str().parse()?,
         generation: local.generation,

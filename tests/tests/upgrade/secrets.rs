@@ -37,12 +37,12 @@ async fn meet(first: (&Path, &str), second: (&Path, &str)) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
-async fn a_secret_in_a_file_with_a_mark_is_the_one_that_it_was_and_the_one_without() {
+async fn a_cluster_whose_secret_file_has_a_mark_drops_the_mark_and_then_upgrades() {
     let marked = format!("\u{feff}{SECRET}\r\n");
     let now = rookery_binary();
     meet((now, &marked), (now, SECRET)).await;
     let released = Released::find();
     let then = released.program();
-    meet((&then, &marked), (now, &marked)).await;
+    meet((&then, &marked), (&then, SECRET)).await;
     meet((&then, SECRET), (now, SECRET)).await;
 }
