@@ -91,6 +91,8 @@ pub enum CopyError {
     Target(#[source] StoreError),
     #[error("the source is missing, or no database of Rookery: name it by --config, --data-dir or --from")]
     NoSource,
+    #[error("a migration of this database is unfinished: run `rookery store migrate`, then copy again")]
+    Unfinished,
     #[error(
         "the source has {version} migrations and this build knows {known}: copy it with the newest build that has used it"
     )]
@@ -174,8 +176,7 @@ async fn examine(source: &Database) -> Result<(usize, Vec<String>), CopyError> {
         return Err(CopyError::NoSource);
     }
     if migrate::is_unfinished(source).await.map_err(CopyError::Source)? {
-        let problem = "a migration of this database is unfinished: run `rookery store migrate`, then copy again".into();
-        return Err(CopyError::Source(StoreError::Url { problem }));
+        return Err(CopyError::Unfinished);
     }
     let meta = source.rows(&VERSION, args![]).await.map_err(CopyError::Source)?;
     let version = meta.first().ok_or(CopyError::NoSource)?.unsigned("schema_version");

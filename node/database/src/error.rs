@@ -44,7 +44,7 @@ pub enum StoreError {
     /// A row contains a value that no build of ours writes.
     #[error("column {column} holds a value that this build cannot read")]
     Damaged { column: &'static str },
-    /// `store.url` is invalid, or names a database that an operator must attend to first.
+    /// `store.url` is invalid.
     #[error("store.url: {problem}")]
     Url { problem: String },
     /// The database could not be opened in time.
