@@ -15,6 +15,9 @@ use rustls_pki_types::pem::PemObject;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use x509_parser::oid_registry::{OID_EC_P256, OID_NIST_EC_P384, OID_PKCS1_RSAENCRYPTION, OID_SIG_ED25519};
+use x509_parser::prelude::{FromDer, SubjectPublicKeyInfo};
+use x509_parser::public_key::RSAPublicKey;
 
 use super::error::{KeyError, TokenError};
 use super::token::TOKEN_LEN_MAX;
@@ -269,31 +272,39 @@ fn from_pem(text: &[u8]) -> Result<Vec<ParsedKey>, String> {
         return Err(WANTED.into());
     }
     let keys = blocks.iter().filter_map(|info| from_key_info(info).transpose());
-    let keys = keys.map(|key| key.map(|(key, algorithms)| (None, key, algorithms)));
     match keys.collect::<Result<Vec<_>, _>>()? {
-        keys if keys.is_empty() => Err("the public key of RSA has fewer than 2048 bits".into()),
+        keys if keys.is_empty() => Err(WEAK.into()),
         keys => Ok(keys),
     }
 }
 
-/// None for a weak key, which is skipped as in a key set.
-fn from_key_info(info: &[u8]) -> Result<Option<(DecodingKey, &'static [Algorithm])>, String> {
-    let (algorithm, key) = split_key_info(info).ok_or("the public key is damaged")?;
-    let holds = |oid: &[u8]| algorithm.windows(oid.len()).any(|window| window == oid);
-    // rsaEncryption, prime256v1, secp384r1, Ed25519.
-    if holds(&[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01]) {
-        let modulus = element(key, SEQUENCE).and_then(|(numbers, _)| element(numbers, INTEGER));
-        let (modulus, _) = modulus.ok_or("the public key is damaged")?;
-        Ok((!is_weak(modulus)).then(|| (DecodingKey::from_rsa_der(key), RSA)))
-    } else if holds(&[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07]) {
-        Ok(Some((DecodingKey::from_ec_der(key), &[Algorithm::ES256])))
-    } else if holds(&[0x2b, 0x81, 0x04, 0x00, 0x22]) {
-        Ok(Some((DecodingKey::from_ec_der(key), &[Algorithm::ES384])))
-    } else if holds(&[0x2b, 0x65, 0x70]) && key.len() == ED25519_LEN {
-        Ok(Some((DecodingKey::from_ed_der(key), &[Algorithm::EdDSA])))
+const WEAK: &str = "the public key of RSA has fewer than 2048 bits";
+const DAMAGED: &str = "the public key is damaged";
+
+/// Reads a SubjectPublicKeyInfo. None for a weak key, which is skipped as in a key set.
+///
+/// `DecodingKey::from_ec_pem` would take a key on any curve, which then refuses every token.
+fn from_key_info(der: &[u8]) -> Result<Option<ParsedKey>, String> {
+    let (_, info) = SubjectPublicKeyInfo::from_der(der).map_err(|_| DAMAGED)?;
+    let (kind, key) = (&info.algorithm.algorithm, &*info.subject_public_key.data);
+    let curve = info.algorithm.parameters().and_then(|curve| curve.as_oid().ok());
+    if *kind == OID_PKCS1_RSAENCRYPTION {
+        Ok(from_rsa(&RSAPublicKey::from_der(key).map_err(|_| DAMAGED)?.1))
+    } else if curve == Some(OID_EC_P256) {
+        Ok(Some((None, DecodingKey::from_ec_der(key), &[Algorithm::ES256])))
+    } else if curve == Some(OID_NIST_EC_P384) {
+        Ok(Some((None, DecodingKey::from_ec_der(key), &[Algorithm::ES384])))
+    } else if *kind == OID_SIG_ED25519 && key.len() == ED25519_LEN {
+        Ok(Some((None, DecodingKey::from_ed_der(key), &[Algorithm::EdDSA])))
     } else {
         Err("the public key is not of RSA, P-256, P-384 or Ed25519".into())
     }
+}
+
+/// None for a weak key.
+fn from_rsa(key: &RSAPublicKey<'_>) -> Option<ParsedKey> {
+    let decoding = DecodingKey::from_rsa_raw_components(key.modulus, key.exponent);
+    (!is_weak(key.modulus)).then_some((None, decoding, RSA))
 }
 
 /// Whether a modulus of RSA is shorter than RFC 7518 allows. The library takes half of that.
@@ -303,38 +314,6 @@ fn is_weak(modulus: &[u8]) -> bool {
 
 /// The library panics at a shorter key.
 const ED25519_LEN: usize = 32;
-
-const INTEGER: u8 = 0x02;
-const BIT_STRING: u8 = 0x03;
-const SEQUENCE: u8 = 0x30;
-
-/// The two parts of `SEQUENCE { SEQUENCE { algorithm }, BIT STRING { key } }`. The key types above need nothing else of
-/// DER.
-fn split_key_info(info: &[u8]) -> Option<(&[u8], &[u8])> {
-    let (body, _) = element(info, SEQUENCE)?;
-    let (algorithm, rest) = element(body, SEQUENCE)?;
-    let (bits, _) = element(rest, BIT_STRING)?;
-    // The first byte is the number of unused bits, which is 0 for keys.
-    let (0, key) = (*bits.first()?, &bits[1..]) else {
-        return None;
-    };
-    Some((algorithm, key))
-}
-
-/// The content of the first element, which must have this tag, and what follows it.
-fn element(der: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
-    let (&[found, len], rest) = der.split_first_chunk::<2>()?;
-    if found != tag {
-        return None;
-    }
-    let (len, rest) = match len {
-        0..=0x7f => (usize::from(len), rest),
-        0x81 => (usize::from(*rest.first()?), rest.get(1..)?),
-        0x82 => (usize::from(u16::from_be_bytes(*rest.first_chunk()?)), rest.get(2..)?),
-        _ => return None,
-    };
-    rest.split_at_checked(len)
-}
 
 #[cfg(test)]
 pub(super) mod tests;

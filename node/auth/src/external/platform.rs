@@ -7,8 +7,10 @@ use base64::prelude::BASE64_STANDARD_NO_PAD;
 use jsonwebtoken::{Algorithm, DecodingKey};
 use rookery_config::text;
 use serde_json::Value;
+use x509_parser::prelude::{FromDer, X509Certificate};
+use x509_parser::public_key::RSAPublicKey;
 
-use super::{INTEGER, Key, KeySet, ParsedKey, RSA, SEQUENCE, element, from_key_info, from_set, is_weak};
+use super::{DAMAGED, Key, KeySet, ParsedKey, WEAK, from_key_info, from_rsa, from_set};
 
 const WANTED: &str =
     "holds no public key: it must be PEM, a certificate, a JWK, a JWKS, or a JSON object with PEM in a field";
@@ -16,7 +18,7 @@ const WANTED: &str =
 impl KeySet {
     /// Reads those of a platform's public keys that fit its algorithm.
     pub(crate) fn of_platform(published: &[u8], algorithm: Algorithm) -> Result<Self, String> {
-        let text = text::decode(published).map_err(|_| WANTED)?;
+        let text = text::decode(published).map_err(|error| error.to_string())?;
         let found = match serde_json::from_str::<Value>(&text) {
             Ok(json) => from_json(json)?,
             Err(_) => from_text(&text)?,
@@ -69,40 +71,34 @@ fn from_json(json: Value) -> Result<Vec<ParsedKey>, String> {
 /// Reads PEM blocks with any line ends or none, or the bare base64 of one.
 fn from_text(text: &str) -> Result<Vec<ParsedKey>, String> {
     // Variables often have their line ends written as `\n`.
-    let text = text.replace("\\n", "\n").replace("\\r", "\n");
-    let Some((_, blocks)) = text.split_once("-----BEGIN") else {
-        let der = der_of(&text).filter(|der| element(der, SEQUENCE).is_some());
-        return Ok(vec![from_der(&der.ok_or(WANTED)?)?]);
-    };
-    let (mut found, mut has_certificate) = (Vec::new(), false);
-    for block in blocks.split("-----BEGIN") {
-        let (label, body) = block.split_once("-----").ok_or(WANTED)?;
-        if label.contains("PRIVATE") {
-            return Err("holds a private key; give the platform's public key".into());
-        }
-        // A chain's further certificates are those of authorities, whose signatures must sign nobody in.
-        if label.contains("CERTIFICATE") && std::mem::replace(&mut has_certificate, true) {
-            continue;
-        }
-        let der = body.split_once("-----END").and_then(|(base64, _)| der_of(base64));
-        found.push(from_der(&der.ok_or("the public key is damaged")?)?);
+    let text = text.replace("\\n", " ").replace("\\r", " ").replace('\n', " ");
+    let count = text.matches("-----BEGIN").count();
+    if count == 0 {
+        let bare: String = text.split_whitespace().collect();
+        let der = BASE64_STANDARD_NO_PAD
+            .decode(bare.trim_end_matches('='))
+            .map_err(|_| WANTED)?;
+        let key = from_der(&der).map_err(|fault| if fault == DAMAGED { WANTED.into() } else { fault });
+        return Ok(vec![key?]);
     }
-    Ok(found)
+    // The parser skips a block without an end.
+    let blocks = pem::parse_many(&text).ok().filter(|blocks| blocks.len() == count);
+    let mut blocks = blocks.ok_or(DAMAGED)?;
+    if blocks.iter().any(|block| block.tag().contains("PRIVATE")) {
+        return Err("holds a private key; give the platform's public key".into());
+    }
+    // A chain's further certificates are those of authorities, whose signatures must sign nobody in.
+    let mut has_certificate = false;
+    blocks.retain(|block| !(block.tag().contains("CERTIFICATE") && std::mem::replace(&mut has_certificate, true)));
+    blocks.iter().map(|block| from_der(block.contents())).collect()
 }
 
-fn der_of(base64: &str) -> Option<Vec<u8>> {
-    let bare: String = base64.split_whitespace().collect();
-    BASE64_STANDARD_NO_PAD.decode(bare.trim_end_matches('=')).ok()
-}
-
-/// Tells PKCS #1, a certificate and a SubjectPublicKeyInfo apart by their structure, because labels are often wrong.
+/// Reads PKCS #1, a certificate or a SubjectPublicKeyInfo. Bare base64 has no label that says which, and labels are often wrong.
 fn from_der(der: &[u8]) -> Result<ParsedKey, String> {
-    let modulus = element(der, SEQUENCE).and_then(|(numbers, _)| element(numbers, INTEGER));
-    let key = match (modulus, x509_parser::parse_x509_certificate(der)) {
-        (Some((modulus, _)), _) => (!is_weak(modulus)).then(|| (DecodingKey::from_rsa_der(der), RSA)),
-        (None, Ok((_, certificate))) => from_key_info(certificate.public_key().raw)?,
-        (None, Err(_)) => from_key_info(der)?,
+    let key = match (RSAPublicKey::from_der(der), X509Certificate::from_der(der)) {
+        (Ok((_, key)), _) => from_rsa(&key),
+        (_, Ok((_, certificate))) => from_key_info(certificate.public_key().raw)?,
+        _ => from_key_info(der)?,
     };
-    let (key, algorithms) = key.ok_or("the public key of RSA has fewer than 2048 bits")?;
-    Ok((None, key, algorithms))
+    Ok(key.ok_or(WEAK)?)
 }

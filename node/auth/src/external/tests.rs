@@ -238,6 +238,16 @@ fn a_key_file_that_holds_no_public_key_is_named() {
 }
 
 #[test]
+fn a_key_on_another_curve_is_refused() {
+    let secp256k1 = [
+        0x30, 0x56, 0x30, 0x10, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x05, 0x2b, 0x81, 0x04,
+        0x00, 0x0a, 0x03, 0x42, 0x00,
+    ];
+    let problem = open(&pem(&secp256k1, &[4; 65]), None).map(|_| ()).unwrap_err();
+    assert!(problem.contains("is not of RSA, P-256"), "{problem}");
+}
+
+#[test]
 fn a_short_key_of_rsa_is_refused() {
     let mut short = rsa(1).jwk;
     short["n"] = BASE64_URL_SAFE_NO_PAD
