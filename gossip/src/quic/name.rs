@@ -1,17 +1,8 @@
-//! Reads the two names of a certificate, who issued it and whom it is about, and until when it counts, straight from its DER bytes. It
-//! proves nothing: for a peer that passed verification these are true, for one that did not they are what the peer claims, good enough
-//! for a log line.
+//! Reads the two names of a certificate, who issued it and whom it is about, and until when it counts. It proves nothing: for a peer
+//! that passed verification these are true, for one that did not they are what the peer claims, good enough for a log line.
 
-/// The attributes that the mesh uses.
-const OID_COMMON_NAME: &[u8] = &[0x55, 0x04, 0x03];
-const OID_ORGANISATION: &[u8] = &[0x55, 0x04, 0x0a];
-
-const TAG_SEQUENCE: u8 = 0x30;
-const TAG_SET: u8 = 0x31;
-const TAG_OID: u8 = 0x06;
-const TAG_UTC_TIME: u8 = 0x17;
-const TAG_GENERALIZED_TIME: u8 = 0x18;
-const TAG_VERSION: u8 = 0xa0;
+use x509_parser::nom::Parser;
+use x509_parser::prelude::{AttributeTypeAndValue, X509CertificateParser, X509Name};
 
 /// One of the two names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -25,109 +16,27 @@ pub(crate) struct Name {
 pub(crate) struct Names {
     pub(crate) issuer: Name,
     pub(crate) subject: Name,
-    /// Until when it counts, in Unix seconds; none when the time is written in a way that RFC 5280 does not allow.
+    /// Until when it counts, in Unix seconds; none before 1970.
     pub(crate) not_after_s: Option<u64>,
 }
 
 /// Reads the names; none when the bytes are no certificate.
 pub(crate) fn read(certificate: &[u8]) -> Option<Names> {
-    let (certificate, _) = expect(certificate, TAG_SEQUENCE)?;
-    let (mut rest, _) = expect(certificate, TAG_SEQUENCE)?;
-    if rest.first() == Some(&TAG_VERSION) {
-        (_, _, rest) = element(rest)?;
-    }
-    let (_, _, rest) = element(rest)?; // Serial number.
-    let (_, _, rest) = element(rest)?; // Algorithm of the signature.
-    let (issuer, rest) = expect(rest, TAG_SEQUENCE)?;
-    let (validity, rest) = expect(rest, TAG_SEQUENCE)?;
-    let (_, _, not_after) = element(validity)?;
-    let (tag, not_after, _) = element(not_after)?;
-    let (subject, _) = expect(rest, TAG_SEQUENCE)?;
+    let mut parser = X509CertificateParser::new().with_deep_parse_extensions(false);
+    let (_, certificate) = parser.parse(certificate).ok()?;
     Some(Names {
-        issuer: name(issuer)?,
-        subject: name(subject)?,
-        not_after_s: unix_seconds(tag, not_after),
+        issuer: name(certificate.issuer()),
+        subject: name(certificate.subject()),
+        not_after_s: certificate.validity().not_after.timestamp().try_into().ok(),
     })
 }
 
-/// Reads `YYMMDDHHMMSSZ` or `YYYYMMDDHHMMSSZ`, the two forms that RFC 5280 (4.1.2.5) allows.
-fn unix_seconds(tag: u8, text: &[u8]) -> Option<u64> {
-    let digits = text.strip_suffix(b"Z")?;
-    if !digits.iter().all(u8::is_ascii_digit) {
-        return None;
+fn name(name: &X509Name<'_>) -> Name {
+    let text = |attribute: &AttributeTypeAndValue<'_>| String::from_utf8(attribute.as_slice().into()).ok();
+    Name {
+        common_name: name.iter_common_name().last().and_then(text),
+        organisation: name.iter_organization().last().and_then(text),
     }
-    let number = |digits: &[u8]| {
-        digits
-            .iter()
-            .fold(0, |number, digit| number * 10 + u64::from(digit - b'0'))
-    };
-    let (year, rest) = match (tag, digits.len()) {
-        // Two digits from 50 on are of the last century.
-        (TAG_UTC_TIME, 12) => {
-            let year = number(&digits[..2]);
-            (if year < 50 { 2000 + year } else { 1900 + year }, &digits[2..])
-        }
-        (TAG_GENERALIZED_TIME, 14) => (number(&digits[..4]), &digits[4..]),
-        _ => return None,
-    };
-    let part = |index: usize| number(&rest[index * 2..index * 2 + 2]);
-    let (month, day) = (part(0), part(1));
-    if year < 1970 || !(1..=12).contains(&month) || !(1..=31).contains(&day) {
-        return None;
-    }
-    // Days since 1970-01-01 of the Gregorian calendar, with years that begin in March.
-    let (shifted, month_index) = if month > 2 {
-        (year, month - 3)
-    } else {
-        (year - 1, month + 9)
-    };
-    let day_of_year = (153 * month_index + 2) / 5 + day - 1;
-    let days = shifted * 365 + shifted / 4 - shifted / 100 + shifted / 400 + day_of_year;
-    let days = days.checked_sub(719_468)?;
-    Some(days * 86_400 + part(2) * 3_600 + part(3) * 60 + part(4))
-}
-
-fn name(mut bytes: &[u8]) -> Option<Name> {
-    let mut name = Name::default();
-    while !bytes.is_empty() {
-        let (set, rest) = expect(bytes, TAG_SET)?;
-        bytes = rest;
-        let (pair, _) = expect(set, TAG_SEQUENCE)?;
-        let (oid, value) = expect(pair, TAG_OID)?;
-        let (_, value, _) = element(value)?;
-        let text = || std::str::from_utf8(value).ok().map(str::to_owned);
-        match oid {
-            OID_COMMON_NAME => name.common_name = text(),
-            OID_ORGANISATION => name.organisation = text(),
-            _ => {}
-        }
-    }
-    Some(name)
-}
-
-/// The content of an element with this tag, and what follows it.
-fn expect(bytes: &[u8], wanted: u8) -> Option<(&[u8], &[u8])> {
-    let (tag, content, rest) = element(bytes)?;
-    (tag == wanted).then_some((content, rest))
-}
-
-/// The tag and content of the first element, and what follows it.
-fn element(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
-    let (&tag, bytes) = bytes.split_first()?;
-    let (&first, mut bytes) = bytes.split_first()?;
-    let mut len = usize::from(first);
-    if first >= 0x80 {
-        // Certificates are far below 64 KiB, so more than two bytes of length are nonsense.
-        let count = usize::from(first & 0x7f);
-        if count == 0 || count > 2 {
-            return None;
-        }
-        let (digits, rest) = bytes.split_at_checked(count)?;
-        len = digits.iter().fold(0, |len, digit| len << 8 | usize::from(*digit));
-        bytes = rest;
-    }
-    let (content, rest) = bytes.split_at_checked(len)?;
-    Some((tag, content, rest))
 }
 
 #[cfg(test)]
@@ -158,29 +67,13 @@ mod tests {
 
     #[test]
     fn the_end_of_a_certificate_is_read_in_both_forms() {
-        // The seconds are those of `date -u -d ... +%s`.
-        for (text, expected) in [
-            (&b"700101000000Z"[..], Some(0)),
-            (b"240229235959Z", Some(1_709_251_199)),
-            (b"261121114236Z", Some(1_795_261_356)),
-            (b"491231235959Z", Some(2_524_607_999)),
-            (b"690101000000Z", None),
-            (b"2401", None),
-            (b"24022923595xZ", None),
-        ] {
-            assert_eq!(unix_seconds(TAG_UTC_TIME, text), expected, "{text:?}");
+        // The seconds are those of `date -u -d ... +%s`. Years from 2050 on have four digits.
+        for (year, expected) in [(1969, None), (2049, Some(2_493_072_000)), (2050, Some(2_524_608_000))] {
+            let mut params = CertificateParams::default();
+            params.not_after = rcgen::date_time_ymd(year, 1, 1);
+            let certificate = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
+            assert_eq!(read(certificate.der()).unwrap().not_after_s, expected, "{year}");
         }
-        assert_eq!(
-            unix_seconds(TAG_GENERALIZED_TIME, b"20500101000000Z"),
-            Some(2_524_608_000)
-        );
-        assert_eq!(
-            unix_seconds(TAG_GENERALIZED_TIME, b"99991231235959Z"),
-            Some(253_402_300_799)
-        );
-        assert_eq!(unix_seconds(TAG_GENERALIZED_TIME, b"20501301000000Z"), None);
-        // rcgen leaves the end at the year 4096.
-        assert!(read(&certificate("n", "o")).unwrap().not_after_s.unwrap() > 60_000_000_000);
     }
 
     #[test]
