@@ -232,5 +232,5 @@ pub(crate) fn names(certificate: &CertificateDer<'_>, node: &NodeId) -> bool {
 pub(crate) fn fingerprint(certificate: &[u8]) -> String {
     let digest = digest::digest(&digest::SHA256, certificate);
     let short = &digest.as_ref()[..FINGERPRINT_LEN];
-    short.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(short)
 }

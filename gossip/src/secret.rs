@@ -38,7 +38,7 @@ impl Secret {
         let key = signature::Ed25519KeyPair::from_seed_unchecked(&self.ca_seed()).expect("a seed of 32 bytes is a key");
         let digest = digest::digest(&digest::SHA256, key.public_key().as_ref());
         let short = &digest.as_ref()[..FINGERPRINT_LEN];
-        short.iter().map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(short)
     }
 
     /// Derives a key for one purpose; keys for different purposes say nothing about each other or about the secret.

@@ -223,12 +223,12 @@ impl Tokens {
 
 /// Draws a new token.
 pub(crate) fn draw(prefix: &str) -> String {
-    format!("{prefix}{}", hex(&rand::random::<[u8; 32]>()))
+    format!("{prefix}{}", hex::encode(rand::random::<[u8; 32]>()))
 }
 
 /// The form in which a token is stored. With 256 random bits it needs neither a salt nor a slow hash.
 pub(crate) fn hash(token: &str) -> String {
-    hex(digest::digest(&digest::SHA256, token.as_bytes()).as_ref())
+    hex::encode(digest::digest(&digest::SHA256, token.as_bytes()))
 }
 
 /// The form in which a token of the class `release` is stored. No other kind of token has this form.
@@ -252,8 +252,4 @@ fn holder_by_hash(row: OperatorRow) -> (String, Holder) {
         expires_at: row.expires_at,
     };
     (row.hash, holder)
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

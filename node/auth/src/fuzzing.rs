@@ -189,7 +189,7 @@ pub fn provider(input: &[u8]) {
     let check = |init_data: &str, bot: &str| telegram::check(init_data, bot, Duration::from_secs(60), NOW_S);
     drop(check(text, BOT));
     let hash = hmac::sign(&telegram::signing_key(BOT), input);
-    let hash: String = hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    let hash: String = hex::encode(hash);
     let signed = url::form_urlencoded::Serializer::new(String::new())
         .extend_pairs(text.split('\n').map(|line| line.split_once('=').unwrap_or((line, ""))))
         .append_pair("hash", &hash)

@@ -146,7 +146,7 @@ impl Subject {
             &SHA256,
             format!("{} {}", self.directory, self.domains.join(" ")).as_bytes(),
         );
-        hash.as_ref()[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(&hash.as_ref()[..8])
     }
 }
 

@@ -44,7 +44,7 @@ pub fn digests(config: &Config) -> BTreeMap<String, String> {
 /// Eight hexadecimal digits of the SHA-256 of a text: enough to tell two apart, and too few to find a secret by.
 pub fn digest(text: &str) -> String {
     let digest = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
-    digest.as_ref()[..4].iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&digest.as_ref()[..4])
 }
 
 /// The values at a path of the reference, with their own paths.

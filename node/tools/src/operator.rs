@@ -14,6 +14,7 @@ use anyhow::Context;
 use axum::http::Response;
 use clap::Args;
 use parking_lot::Mutex;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rookery_admin::ops::modules::SIGNATURE;
 use rookery_admin::ops::view::{UpgradeSleepingRequest, UpgradingSleeping};
 use rookery_config::text;
@@ -332,14 +333,6 @@ fn system_tls() -> TlsConfig {
 
 /// Escapes a text as one segment of a path: `village/square` is one name.
 pub fn segment(text: &str) -> String {
-    let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~');
-    text.bytes()
-        .map(|byte| {
-            if is_plain(&byte) {
-                (byte as char).to_string()
-            } else {
-                format!("%{byte:02X}")
-            }
-        })
-        .collect()
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+    utf8_percent_encode(text, ESCAPED).to_string()
 }

@@ -85,5 +85,5 @@ pub(super) fn client_of(claims: &Value, ours: &[String]) -> Option<String> {
 
 pub(super) fn sha256_hex(text: &str) -> String {
     let hash = digest(&SHA256, text.as_bytes());
-    hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(hash)
 }

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use hex::FromHex;
 use ring::hmac;
 use serde_json::Value;
 
@@ -31,7 +32,7 @@ pub(super) fn verify(service: &Service, proof: &Proof) -> Result<Verified, Failu
 /// Returns whom the data stands for at the Unix time `now_s`.
 pub(crate) fn check(init_data: &str, bot_token: &str, max_age: Duration, now_s: u64) -> Result<Verified, Failure> {
     let mut fields = read(init_data)?;
-    let hash = fields.remove("hash").and_then(|hex| hash_of(&hex));
+    let hash = fields.remove("hash").and_then(|hash| <[u8; 32]>::from_hex(hash).ok());
     let hash = hash.ok_or_else(|| malformed("`token` has no valid `hash`: send Telegram.WebApp.initData as it is"))?;
     let lines: Vec<String> = fields.iter().map(|(key, value)| format!("{key}={value}")).collect();
     // `verify` takes the same time wherever the hashes differ.
@@ -87,15 +88,6 @@ fn read(init_data: &str) -> Result<Fields, Failure> {
         }
     }
     Ok(fields)
-}
-
-fn hash_of(hex: &str) -> Option<Vec<u8>> {
-    let digit = |digit: u8| char::from(digit).to_digit(16);
-    let (pairs, _) = hex.as_bytes().as_chunks::<2>();
-    let bytes = pairs
-        .iter()
-        .map(|&[high, low]| u8::try_from(digit(high)? * 16 + digit(low)?).ok());
-    bytes.collect::<Option<_>>().filter(|_| hex.len() == 64)
 }
 
 fn malformed(message: &str) -> Failure {

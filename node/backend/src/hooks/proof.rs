@@ -76,11 +76,11 @@ impl Verifier {
                     |name: &'static str| shown.split(',').filter_map(move |part| part.trim().strip_prefix(name));
                 let timestamp = parts("t=").next().ok_or(WRONG)?;
                 let signed = [timestamp.as_bytes(), body].join(&b'.');
-                (signed, parts("v1=").filter_map(unhex).collect(), Some(timestamp))
+                (signed, parts("v1=").flat_map(hex::decode).collect(), Some(timestamp))
             }
             HookCheck::Hmac => {
                 let shown = without_prefix(shown, "sha256=");
-                let signature = unhex(shown).or_else(|| STANDARD.decode(shown).ok());
+                let signature = hex::decode(shown).ok().or_else(|| STANDARD.decode(shown).ok());
                 (body.to_vec(), signature.into_iter().collect(), None)
             }
             HookCheck::Token => {
@@ -156,15 +156,6 @@ fn without_prefix<'a>(text: &'a str, prefix: &str) -> &'a str {
         Some((begins, rest)) if begins.eq_ignore_ascii_case(prefix) => rest,
         Some(_) | None => text,
     }
-}
-
-fn unhex(text: &str) -> Option<Vec<u8>> {
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    let (pairs, rest) = text.as_bytes().as_chunks::<2>();
-    let bytes = pairs
-        .iter()
-        .map(|[high, low]| Some(((digit(*high)? << 4) | digit(*low)?) as u8));
-    bytes.collect::<Option<_>>().filter(|_| rest.is_empty())
 }
 
 #[cfg(test)]

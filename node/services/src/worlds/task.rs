@@ -399,7 +399,7 @@ fn digest_of(worlds: &Worlds) -> String {
         }
     }
     let digest = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
-    digest.as_ref()[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&digest.as_ref()[..8])
 }
 
 /// Warns when other nodes have other worlds in their configuration, once
