@@ -34,7 +34,7 @@ use crate::{Backend, Call, CallError, Caller};
 const QUERY_BYTES_MAX: usize = 2_048;
 
 /// The cache of one read: 31 of the longest answers, or 25,000 short ones.
-const CACHE_BYTES_MAX: usize = 8 << 20;
+const CACHE_BYTES_MAX: u64 = 8 << 20;
 
 /// How long a module that was not found is not looked for again.
 const MISSING_FOR_MS: u64 = 500;

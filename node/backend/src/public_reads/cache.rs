@@ -4,10 +4,10 @@
 //! they push out each other's before those that many want.
 #![deny(clippy::disallowed_methods)]
 
-use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use moka::policy::EvictionPolicy;
 use rookery_protocol::Digest;
 
 /// What an entry takes beside its query and its answer.
@@ -25,59 +25,32 @@ pub(super) struct Answer {
 
 pub(super) struct Cache {
     keep_ms: u64,
-    bytes_max: usize,
-    bytes: usize,
-    /// Each with the number of its last use.
-    answers: HashMap<Key, (Answer, u64)>,
-    by_use: BTreeMap<u64, Key>,
-    uses: u64,
+    answers: moka::sync::Cache<Key, Answer>,
 }
 
 impl Cache {
-    pub(super) fn new(keep_ms: u64, bytes_max: usize) -> Self {
-        Self {
-            keep_ms,
-            bytes_max,
-            bytes: 0,
-            answers: HashMap::new(),
-            by_use: BTreeMap::new(),
-            uses: 0,
-        }
+    pub(super) fn new(keep_ms: u64, bytes_max: u64) -> Self {
+        let answers = moka::sync::Cache::builder()
+            // The default policy would refuse new answers in favour of stale ones that were popular.
+            .eviction_policy(EvictionPolicy::lru())
+            .weigher(|(_, data): &Key, answer: &Answer| (ENTRY_BYTES + data.len() + answer.json.len()) as u32)
+            .max_capacity(if keep_ms == 0 { 0 } else { bytes_max })
+            .build();
+        Self { keep_ms, answers }
     }
 
     /// Returns an answer that is still fresh.
-    pub(super) fn get(&mut self, now_ms: u64, key: &Key) -> Option<Answer> {
-        let answer = self.remove(key).filter(|answer| now_ms < answer.at_ms + self.keep_ms)?;
-        self.put(key.clone(), answer.clone());
-        Some(answer)
+    pub(super) fn get(&self, now_ms: u64, key: &Key) -> Option<Answer> {
+        self.answers
+            .get(key)
+            .filter(|answer| now_ms < answer.at_ms + self.keep_ms)
     }
 
-    pub(super) fn put(&mut self, key: Key, answer: Answer) {
-        if self.keep_ms == 0 {
-            return;
-        }
-        self.remove(&key);
-        self.uses += 1;
-        self.bytes += size_of_entry(&key, &answer);
-        self.by_use.insert(self.uses, key.clone());
-        self.answers.insert(key, (answer, self.uses));
-        while self.bytes > self.bytes_max
-            && let Some((_, oldest)) = self.by_use.pop_first()
-        {
-            self.remove(&oldest);
-        }
+    pub(super) fn put(&self, key: Key, answer: Answer) {
+        self.answers.insert(key, answer);
+        // Otherwise moka evicts only after dozens of writes.
+        self.answers.run_pending_tasks();
     }
-
-    fn remove(&mut self, key: &Key) -> Option<Answer> {
-        let (answer, used) = self.answers.remove(key)?;
-        self.by_use.remove(&used);
-        self.bytes -= size_of_entry(key, &answer);
-        Some(answer)
-    }
-}
-
-fn size_of_entry((_, data): &Key, answer: &Answer) -> usize {
-    ENTRY_BYTES + data.len() + answer.json.len()
 }
 
 #[cfg(test)]
@@ -97,22 +70,24 @@ mod tests {
 
     #[test]
     fn an_answer_is_kept_for_its_time_and_its_version() {
-        let mut cache = Cache::new(100, 10_000);
+        let cache = Cache::new(100, 10_000);
         cache.put(key("a", "{}"), answer(50));
         assert_eq!(cache.get(149, &key("a", "{}")), Some(answer(50)));
         assert_eq!(cache.get(149, &key("b", "{}")), None);
         assert_eq!(cache.get(150, &key("a", "{}")), None);
-        assert_eq!(cache.bytes, 0);
+        let off = Cache::new(0, 10_000);
+        off.put(key("a", "{}"), answer(50));
+        assert_eq!(off.get(49, &key("a", "{}")), None);
     }
 
     #[test]
     fn invented_queries_neither_grow_it_nor_push_out_a_popular_answer() {
-        let mut cache = Cache::new(100, 10_000);
+        let cache = Cache::new(100, 10_000);
         cache.put(key("a", "{}"), answer(0));
         for number in 1_000..2_000 {
             cache.put(key("a", &number.to_string()), answer(0));
             assert!(number % 5 != 0 || cache.get(1, &key("a", "{}")).is_some());
         }
-        assert_eq!((cache.answers.len(), cache.by_use.len()), (10, 10));
+        assert_eq!(cache.answers.iter().count(), 10);
     }
 }
