@@ -37,7 +37,7 @@ pub(crate) fn guests(targets: &[Target], count: usize) -> anyhow::Result<Vec<Str
 }
 
 fn make(target: &Target, numbers: std::ops::Range<usize>) -> anyhow::Result<Vec<String>> {
-    let mut http = Http::connect(target)?;
+    let http = Http::new(target);
     let mut tokens = Vec::with_capacity(numbers.len());
     for number in numbers {
         loop {

@@ -71,14 +71,14 @@ fn reserve(target: &Target, count: usize, room_size: usize) -> anyhow::Result<Ve
             .step_by(share)
             .map(|first| {
                 scope.spawn(move || -> anyhow::Result<Vec<Seat>> {
-                    let mut http = Http::connect(target)?;
+                    let http = Http::new(target);
                     let mut seats = Vec::new();
                     for room in first..rooms.min(first + share) {
-                        let host = ask(&mut http, "/matchmake/create/relay")?;
+                        let host = ask(&http, "/matchmake/create/relay")?;
                         let path = format!("/matchmake/joinById/{}", host.room_id);
                         seats.push(host);
                         for _ in room * room_size + 1..count.min((room + 1) * room_size) {
-                            seats.push(ask(&mut http, &path)?);
+                            seats.push(ask(&http, &path)?);
                         }
                     }
                     Ok(seats)
@@ -96,7 +96,7 @@ fn reserve(target: &Target, count: usize, room_size: usize) -> anyhow::Result<Ve
     })
 }
 
-fn ask(http: &mut Http, path: &str) -> anyhow::Result<Seat> {
+fn ask(http: &Http, path: &str) -> anyhow::Result<Seat> {
     let (status, answer) = http.post(path, "{}")?;
     if status != 200 {
         bail!("the server answered {status}: {}", String::from_utf8_lossy(&answer));

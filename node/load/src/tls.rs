@@ -5,6 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
+use ureq::tls::{Certificate, TlsConfig};
 
 static CONFIG: LazyLock<Arc<ClientConfig>> = LazyLock::new(|| {
     let mut roots = RootCertStore::empty();
@@ -15,15 +16,19 @@ static CONFIG: LazyLock<Arc<ClientConfig>> = LazyLock::new(|| {
     Arc::new(config.with_root_certificates(roots).with_no_client_auth())
 });
 
+/// The same roots for the requests that prepare a run.
+pub(crate) static FOR_HTTP: LazyLock<TlsConfig> = LazyLock::new(|| {
+    let roots = rustls_native_certs::load_native_certs().certs;
+    TlsConfig::builder()
+        .root_certs(roots.iter().map(|root| Certificate::from_der(root).to_owned()).into())
+        .unversioned_rustls_crypto_provider(Arc::clone(CONFIG.crypto_provider()))
+        .build()
+});
+
 /// The TLS state of one connection. It does no IO of its own.
 #[derive(Debug)]
 pub(crate) struct Tls {
     connection: ClientConnection,
-}
-
-/// Begins a handshake with the server of this name.
-pub(crate) fn connection(name: &ServerName<'static>) -> anyhow::Result<ClientConnection> {
-    Ok(ClientConnection::new(Arc::clone(&CONFIG), name.clone())?)
 }
 
 /// Adds the remedy to an error that is about the server's certificate.
@@ -37,7 +42,7 @@ pub(crate) fn explain(error: io::Error) -> anyhow::Error {
 
 impl Tls {
     pub(crate) fn new(name: &ServerName<'static>) -> anyhow::Result<Self> {
-        let mut connection = connection(name)?;
+        let mut connection = ClientConnection::new(Arc::clone(&CONFIG), name.clone())?;
         // The socket has the limit.
         connection.set_buffer_limit(None);
         Ok(Self { connection })
