@@ -95,10 +95,10 @@ async function develop({ stage, check, game, systems, npm, out }) {
   tab.forgiveNetwork();
   // npm, the launcher, the command and its node.
   await check("Ctrl-C ends npm run dev and all that it has started", () => endsWhole(job, 4));
-  await check("and rookery dev of a component, whose node is in the same process", async () => {
+  await check("and rookery dev of a component, with its node", async () => {
     const alone = inTerminal(game, [systems.Windows.binary, "dev", "racers.wasm", "--port", "0"]);
     await alone.says(/open http/);
-    await endsWhole(alone, 1);
+    await endsWhole(alone, 2);
   });
 }
 

@@ -4,10 +4,7 @@ use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anyhow::Context;
 use clap::Args;
-use rookery_base::log;
-use rookery_config::{Config, Sources};
 use rookery_tools::demo::NODES_MAX;
 use rookery_tools::dev;
 use rookery_tools::dev::outside::OutsidePage;
@@ -60,15 +57,8 @@ impl Dev {
         if let Some(dir) = self.modules.iter().find(|path| path.is_dir() && !has_sources(path)) {
             return Err(BadArgument::NoProject(dir.display().to_string()).into());
         }
-        if let [module] = &self.modules[..]
-            && !has_sources(module)
-            && self.nodes == 1
-            && self.page.is_none()
-        {
-            let module = module.clone();
-            return self.run_component(module);
-        }
-        block_on(dev::project::run(dev::project::Options {
+        let is_component_alone = matches!(&self.modules[..], [module] if !has_sources(module)) && self.page.is_none();
+        let run = dev::run(dev::Options {
             modules: self.modules,
             watch: self.watch,
             mode: if self.compile {
@@ -81,51 +71,12 @@ impl Dev {
             port: self.port,
             config: self.file.config,
             log_level: self.log.level_or(LEVEL),
-            opens_browser: !self.no_open && std::io::stdout().is_terminal(),
-        }))
+            log_format: self.log.log_format,
+            opens_browser: !self.no_open && !is_component_alone && std::io::stdout().is_terminal(),
+        });
+        let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+        let ended = runtime.block_on(run);
+        runtime.shutdown_timeout(super::node::BLOCKED_TASKS_TIMEOUT);
+        ended
     }
-
-    fn run_component(self, module: PathBuf) -> anyhow::Result<ExitCode> {
-        let directory = tempfile::Builder::new()
-            .prefix("rookery-dev-")
-            .tempdir()
-            .context("no temporary directory")?;
-        let address = |offset: u16| match self.port {
-            0 => "127.0.0.1:0".to_owned(),
-            port => format!("127.0.0.1:{}", port + offset),
-        };
-        let config = Config::load(Sources {
-            flags: vec![
-                ("node.name", "dev".into()),
-                ("node.data_dir", directory.path().display().to_string()),
-                ("node.playground", "true".into()),
-                // Its database does not outlast it.
-                ("matches.parked_for", "0s".into()),
-                // Every build is published here, so there must be room for many versions.
-                ("limits.module_versions", "100000".into()),
-                // The file may be that of the public server.
-                ("tls.acme.domains", "[]".into()),
-                ("listen.http", "off".into()),
-                ("listen.client", address(0)),
-                ("listen.datagrams", "127.0.0.1:0".into()),
-                ("listen.peer", address(1)),
-                ("listen.ops", address(2)),
-            ],
-            ..Sources::of_process(self.file.config)
-        })?;
-        log::init(self.log.log_format, &self.log.level_or(LEVEL), None)?;
-        let options = dev::Options {
-            module,
-            watch: self.watch,
-            config,
-        };
-        block_on(dev::run(options))
-    }
-}
-
-fn block_on<T>(run: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let ended = runtime.block_on(run);
-    runtime.shutdown_timeout(super::node::BLOCKED_TASKS_TIMEOUT);
-    ended
 }

@@ -700,6 +700,6 @@ fn module_rules(config: &Config) -> Rules {
     }
 }
 
-pub fn ops_token(config: &Config) -> Option<&str> {
+fn ops_token(config: &Config) -> Option<&str> {
     config.ops.token.as_ref().map(|token| token.expose())
 }

@@ -204,7 +204,7 @@ async fn prepare(ports: &[Ports], deadline: Instant) -> anyhow::Result<()> {
     for ports in ports.iter().copied() {
         loop {
             let asked =
-                tokio::task::spawn_blocking(move || ports.ops_client().get::<ClusterView>("/v1/cluster")).await?;
+                tokio::task::spawn_blocking(move || ports.ops_client(None).get::<ClusterView>("/v1/cluster")).await?;
             let problem = match asked {
                 Ok(view) => {
                     let ready = view.nodes.iter().filter(|node| node.state == "ready").count();
@@ -224,7 +224,7 @@ async fn prepare(ports: &[Ports], deadline: Instant) -> anyhow::Result<()> {
             tokio::time::sleep(ASK_EVERY).await;
         }
     }
-    let first = ports[0].ops_client();
+    let first = ports[0].ops_client(None);
     let published = tokio::task::spawn_blocking(move || {
         let items: BTreeMap<String, Value> = serde_json::from_str(examples::ITEMS)?;
         for (item, description) in items {
@@ -245,7 +245,7 @@ async fn prepare(ports: &[Ports], deadline: Instant) -> anyhow::Result<()> {
     });
     published.await??;
     // The demo starts anyway, as the page shows what it is waiting for.
-    if !local::wait_for_worlds(ports[0].ops_client()).await? {
+    if !local::wait_for_worlds(ports[0].ops_client(None)).await? {
         eprintln!("demo: the village is not online yet; `rookery call` with world.list says why");
     }
     Ok(())

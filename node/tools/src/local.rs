@@ -55,9 +55,9 @@ impl Ports {
         format!("http://127.0.0.1:{}", self.client)
     }
 
-    pub(super) fn ops_client(self) -> OpsClient {
+    pub(super) fn ops_client(self, token: Option<String>) -> OpsClient {
         let url = format!("http://127.0.0.1:{}", self.ops);
-        OpsClient::new(&url, None).expect("an address of loopback is a good URL")
+        OpsClient::new(&url, token).expect("an address of loopback is a good URL")
     }
 }
 

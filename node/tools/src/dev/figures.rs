@@ -29,7 +29,7 @@ pub(super) struct Figures {
 pub(super) fn gather(nodes: &Nodes, matches: &[MatchView]) -> BTreeMap<String, Figures> {
     let mut figures = BTreeMap::new();
     for index in nodes.ready() {
-        let metrics = nodes.ports[usize::from(index)].ops_client().get_bytes("/metrics");
+        let metrics = nodes.ops_of(index).get_bytes("/metrics");
         add_metrics(&mut figures, &String::from_utf8_lossy(&metrics.unwrap_or_default()));
     }
     for found in matches {

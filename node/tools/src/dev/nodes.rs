@@ -42,6 +42,8 @@ pub(super) struct Nodes {
     /// The compressed files of the project's page, which go with the nodes' folder.
     pub(super) copies: Arc<Copies>,
     config: Mutex<Option<PathBuf>>,
+    /// The configuration's `ops.token`.
+    token: Mutex<Option<String>>,
     /// The URL of the page for timelines.
     page: Option<String>,
     secret: String,
@@ -59,6 +61,7 @@ impl Nodes {
         config: Option<PathBuf>,
         page: Option<String>,
         level: String,
+        format: LogFormat,
         board: SharedBoard,
     ) -> anyhow::Result<(Self, mpsc::Receiver<Report>)> {
         let directory = tempfile::Builder::new()
@@ -70,19 +73,26 @@ impl Nodes {
         let nodes = Self {
             ports,
             copies: Copies::in_folder(&directory.path().join("compressed"), Metrics::new()),
-            config: Mutex::new(config),
+            config: Mutex::default(),
+            token: Mutex::default(),
             page,
             secret: secret::fresh(),
             log: Log {
                 level: format!("{level},trouble=debug"),
                 format: LogFormat::Json,
-                print: Arc::new(move |node, line| board.lock().hear(node, line)),
+                print: Arc::new(move |node, line| {
+                    if format == LogFormat::Json {
+                        eprintln!("{line}");
+                    }
+                    board.lock().hear(node, line);
+                }),
             },
             reports,
             running: Mutex::default(),
             holds: Mutex::default(),
             directory,
         };
+        nodes.configure(config)?;
         for index in 0..nodes.ports.len() as u16 {
             let hold = PlayerHold::new(&nodes.directory.path().join(process::name(index)))?;
             nodes.holds.lock().push(hold);
@@ -107,18 +117,25 @@ impl Nodes {
         environment
     }
 
-    /// Starts all nodes again with another configuration, unless that has a fault. Their database stays.
-    pub(super) async fn reconfigure(&self, file: Option<PathBuf>) -> anyhow::Result<()> {
+    /// Checks a configuration, and takes it for the nodes that start from now on.
+    fn configure(&self, file: Option<PathBuf>) -> anyhow::Result<()> {
         let environment = self
             .environment(0)
             .into_iter()
             .map(|(key, value)| (key.into(), value.into()));
-        Config::load(Sources {
+        let config = Config::load(Sources {
             file: Some(self.or_empty(file.clone())),
             environment: environment.collect(),
             ..Sources::default()
         })?;
+        *self.token.lock() = config.ops.token.map(|token| token.expose().into());
         *self.config.lock() = file;
+        Ok(())
+    }
+
+    /// Starts all nodes again with another configuration, unless that has a fault. Their database stays.
+    pub(super) async fn reconfigure(&self, file: Option<PathBuf>) -> anyhow::Result<()> {
+        self.configure(file)?;
         let (indices, processes): (Vec<u16>, Vec<_>) = std::mem::take(&mut *self.running.lock())
             .into_iter()
             .map(|(index, (process, _))| (index, process))
@@ -172,7 +189,11 @@ impl Nodes {
 
     pub(super) fn ops(&self) -> anyhow::Result<OpsClient> {
         let index = *self.ready().first().context("no node is ready")?;
-        Ok(self.ports[usize::from(index)].ops_client())
+        Ok(self.ops_of(index))
+    }
+
+    pub(super) fn ops_of(&self, index: u16) -> OpsClient {
+        self.ports[usize::from(index)].ops_client(self.token.lock().clone())
     }
 
     /// Returns whether all worlds are online.

@@ -5,7 +5,6 @@ use std::time::Instant;
 use rookery_admin::ops::view::UpgradeSleepingRequest;
 use rookery_admin::ops::view::{MatchPage, MatchView, Published, UpgradeRequest, Upgraded};
 use rookery_protocol::Digest;
-use rookery_runtime::wasm::Report;
 
 use crate::operator::{OpsClient, segment};
 
@@ -59,12 +58,6 @@ pub(super) fn release(
 /// As many digits as the playground shows. `rookery module list` has them all.
 fn short(digest: Digest) -> String {
     digest.to_string()[..12].to_owned()
-}
-
-pub(super) fn with_short_digest(report: &Report) -> String {
-    report
-        .to_string()
-        .replace(&report.digest.to_string(), &short(report.digest))
 }
 
 /// All live matches of a module.
