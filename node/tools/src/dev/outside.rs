@@ -1,43 +1,27 @@
 //! An outside page, such as that of Vite's development server, served under the view's origin. Only there can the view give each frame a
 //! network and a storage of its own.
 //!
-//! Each request has a connection of its own, in HTTP/1.0 as with nginx: the body then ends with the connection, and has no chunks to
-//! decode. A WebSocket, for the page's hot reloading, is a tunnel.
+//! Each request has a connection of its own. A WebSocket, for the page's hot reloading, is a tunnel.
 
-use std::io::Cursor;
 use std::str::FromStr;
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::header::{
-    ACCEPT, CACHE_CONTROL, CONNECTION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_SECURITY_POLICY, CONTENT_TYPE,
-    LOCATION, REFRESH, UPGRADE, X_FRAME_OPTIONS,
+    ACCEPT, ACCEPT_ENCODING, CACHE_CONTROL, CONNECTION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_SECURITY_POLICY,
+    CONTENT_TYPE, EXPECT, HOST, LOCATION, ORIGIN, REFRESH, TRANSFER_ENCODING, X_FRAME_OPTIONS,
 };
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, request};
+use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use hyper_util::rt::TokioIo;
 use rookery_admin::pages::fallback::{is_under, opens_page};
-use rookery_admin::pages::folder::streamed;
 use rookery_admin::pages::packing::headers_of_unity;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use url::{Position, Url};
 
-/// For what is held in memory: the body of a request, and a document. Other answers are streamed.
-const HELD_BYTES_MAX: usize = 32 << 20;
-const HEAD_BYTES_MAX: usize = 64 << 10;
-
-/// Headers of a request that are written anew or left out. A compressed document could not be changed.
-const NOT_FORWARDED: [&str; 7] = [
-    "accept-encoding",
-    "connection",
-    "content-length",
-    "expect",
-    "host",
-    "origin",
-    "transfer-encoding",
-];
+/// A document is held in memory. Other answers are streamed.
+const DOCUMENT_BYTES_MAX: usize = 32 << 20;
 
 /// The URL of a page that another program serves.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -105,109 +89,71 @@ impl OutsidePage {
     }
 
     async fn ask(&self, mut request: Request, change: fn(&[u8]) -> Vec<u8>) -> anyhow::Result<Response> {
-        let upgrade = hyper::upgrade::on(&mut request);
-        let (request, body) = request.into_parts();
-        let body = axum::body::to_bytes(body, HELD_BYTES_MAX).await?;
-        let host = self.0.host_str().unwrap_or_default().trim_matches(['[', ']']);
-        let mut server = TcpStream::connect((host, self.0.port().unwrap_or(80))).await?;
-        server
-            .write_all(&[&self.head(&request, body.len())[..], &body].concat())
-            .await?;
-        let (status, mut headers, rest) = read_head(&mut server).await?;
-        if status == StatusCode::SWITCHING_PROTOCOLS {
+        let browser = hyper::upgrade::on(&mut request);
+        let of_unity = headers_of_unity(request.uri().path());
+        let mut answer = self.send(request).await?;
+        if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
+            let server = hyper::upgrade::on(&mut answer);
             // It ends when either side does.
             tokio::spawn(async move {
-                let mut browser = TokioIo::new(upgrade.await?);
-                browser.write_all(&rest).await?;
+                let (mut browser, mut server) = (TokioIo::new(browser.await?), TokioIo::new(server.await?));
                 anyhow::Ok(tokio::io::copy_bidirectional(&mut browser, &mut server).await?)
             });
-            return Ok((status, headers).into_response());
+            return Ok(answer);
         }
-        for name in [CONNECTION, CONTENT_SECURITY_POLICY, X_FRAME_OPTIONS] {
+        let (head, body) = answer.into_parts();
+        let (status, mut headers) = (head.status, head.headers);
+        for name in [CONNECTION, CONTENT_SECURITY_POLICY, TRANSFER_ENCODING, X_FRAME_OPTIONS] {
             headers.remove(name);
         }
         let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
         let is_document =
             status == StatusCode::OK && text(CONTENT_TYPE).is_some_and(|kind| kind.starts_with("text/html"));
-        let len = text(CONTENT_LENGTH).and_then(|len| len.parse().ok());
         let location = text(LOCATION).and_then(|to| Url::parse(to).ok());
         if let Some(to) = location.filter(|to| to.origin() == self.0.origin()) {
             headers.insert(LOCATION, to[Position::BeforePath..].parse()?);
         }
         // Development servers know no inner type. A document at such a path is their fallback.
-        if let Some((encoding, kind)) = headers_of_unity(request.uri.path())
+        if let Some((encoding, kind)) = of_unity
             && status == StatusCode::OK
             && !is_document
         {
             headers.insert(CONTENT_ENCODING, HeaderValue::from_static(encoding));
             headers.insert(CONTENT_TYPE, kind.parse()?);
         }
-        let mut body = Cursor::new(rest).chain(server).take(len.unwrap_or(u64::MAX));
         if !is_document {
-            return Ok((status, headers, streamed(body)).into_response());
+            return Ok((status, headers, body).into_response());
         }
-        let mut document = Vec::new();
-        if (&mut body)
-            .take(HELD_BYTES_MAX as u64)
-            .read_to_end(&mut document)
-            .await?
-            == HELD_BYTES_MAX
-        {
-            bail!("the document is larger than {} MiB", HELD_BYTES_MAX >> 20);
-        }
+        let document = axum::body::to_bytes(body, DOCUMENT_BYTES_MAX).await;
+        let document = document.context("the document breaks off, or is larger than 32 MiB")?;
         headers.remove(CONTENT_LENGTH);
         headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
         Ok((status, headers, Body::from(change(&document))).into_response())
     }
 
-    /// The head of a request, as the page's own origin would send it.
-    fn head(&self, request: &request::Parts, body_len: usize) -> Vec<u8> {
-        let (version, connection) = match request.headers.contains_key(UPGRADE) {
-            true => ("1.1", "upgrade"),
-            false => ("1.0", "close"),
-        };
-        let target = request.uri.path_and_query().map_or("/", |target| target.as_str());
-        let (method, host) = (&request.method, &self.0[Position::BeforeHost..Position::AfterPort]);
-        let mut head = format!("{method} {target} HTTP/{version}\r\nhost: {host}\r\nconnection: {connection}\r\n");
-        if request.headers.contains_key("origin") {
-            head += &format!("origin: http://{host}\r\n");
+    /// Sends a request as the page's own origin would.
+    async fn send(&self, mut request: Request) -> anyhow::Result<Response> {
+        let headers = request.headers_mut();
+        // A compressed document could not be changed.
+        headers.remove(ACCEPT_ENCODING);
+        headers.remove(EXPECT);
+        headers.insert(HOST, self.0[Position::BeforeHost..Position::AfterPort].parse()?);
+        if let Some(origin) = headers.get_mut(ORIGIN) {
+            *origin = self.0.origin().ascii_serialization().parse()?;
         }
-        if body_len > 0 || !method.is_safe() {
-            head += &format!("content-length: {body_len}\r\n");
-        }
-        let mut head = head.into_bytes();
-        for (name, value) in &request.headers {
-            if !NOT_FORWARDED.contains(&name.as_str()) {
-                head.extend([name.as_ref(), &b": "[..], value.as_bytes(), b"\r\n"].concat());
-            }
-        }
-        head.extend(b"\r\n");
-        head
+        let host = self.0.host_str().unwrap_or_default().trim_matches(['[', ']']);
+        let server = TcpStream::connect((host, self.0.port().unwrap_or(80))).await?;
+        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(server)).await?;
+        // It ends with the answer.
+        tokio::spawn(connection.with_upgrades());
+        Ok(sender.send_request(request).await?.map(Body::new))
     }
-}
-
-/// Returns the status, the headers, and what was read beyond them.
-async fn read_head(server: &mut TcpStream) -> anyhow::Result<(StatusCode, HeaderMap, Vec<u8>)> {
-    let mut read = Vec::with_capacity(HEAD_BYTES_MAX);
-    while read.len() < HEAD_BYTES_MAX && server.read_buf(&mut read).await? > 0 {
-        let mut lines = [httparse::EMPTY_HEADER; 100];
-        let mut head = httparse::Response::new(&mut lines);
-        let httparse::Status::Complete(len) = head.parse(&read).context("its answer is not HTTP")? else {
-            continue;
-        };
-        let mut headers = HeaderMap::new();
-        for line in head.headers.iter() {
-            headers.append(HeaderName::from_str(line.name)?, HeaderValue::from_bytes(line.value)?);
-        }
-        let status = StatusCode::from_u16(head.code.unwrap_or_default())?;
-        return Ok((status, headers, read[len..].to_vec()));
-    }
-    bail!("its answer has no complete head")
 }
 
 #[cfg(test)]
 mod tests {
     use axum::Router;
+    use axum::http::HeaderMap;
     use axum::response::{Html, Redirect};
     use axum::routing::{get, post};
     use tokio::net::TcpListener;
@@ -263,6 +209,25 @@ mod tests {
             status == 502 && headers.contains_key(REFRESH) && text.starts_with(&url),
             "{text}"
         );
+    }
+
+    #[tokio::test]
+    async fn a_websocket_is_a_tunnel() {
+        use tokio::io::{AsyncReadExt, AsyncWriteExt};
+        let (server, view) = (TcpListener::bind("127.0.0.1:0"), TcpListener::bind("127.0.0.1:0"));
+        let (server, view) = (server.await.unwrap(), view.await.unwrap());
+        let page: OutsidePage = server.local_addr().unwrap().to_string().parse().unwrap();
+        let url = format!("ws://{}/hot", view.local_addr().unwrap());
+        let browser = TcpStream::connect(view.local_addr().unwrap()).await.unwrap();
+        let routes = Router::new().fallback(async move |request: Request| page.forward(request, <[u8]>::to_vec).await);
+        tokio::spawn(async { axum::serve(view, routes).await });
+        let accept = async { tokio_tungstenite::accept_async(server.accept().await.unwrap().0).await };
+        let (browser, server) = tokio::join!(tokio_tungstenite::client_async(url, browser), accept);
+        let (mut browser, mut server) = (browser.unwrap().0, server.unwrap());
+        browser.get_mut().write_u8(1).await.unwrap();
+        assert_eq!(server.get_mut().read_u8().await.unwrap(), 1);
+        server.get_mut().write_u8(2).await.unwrap();
+        assert_eq!(browser.get_mut().read_u8().await.unwrap(), 2);
     }
 
     #[test]
