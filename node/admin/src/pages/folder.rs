@@ -10,7 +10,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use axum::Router;
-use axum::body::Body;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
@@ -19,7 +18,6 @@ use axum::routing::any;
 use rookery_base::metrics::Metrics;
 use rookery_config::{Config, PageHeaders};
 use rookery_platform::paths;
-use tokio::io::{AsyncRead, AsyncReadExt};
 use tracing::warn;
 use unicode_normalization::UnicodeNormalization;
 
@@ -29,8 +27,6 @@ use super::content::{Content, Origin};
 use super::copies::Copies;
 use super::fallback::Fallback;
 use super::sending::PageFile;
-
-const CHUNK_BYTES: usize = 64 << 10;
 
 struct Folder {
     dir: PathBuf,
@@ -113,15 +109,6 @@ impl Folder {
         };
         Some(or_failure(&file, answered))
     }
-}
-
-/// A body that is read as it is sent, up to the reader's end.
-pub fn streamed(reader: impl AsyncRead + Send + Unpin + 'static) -> Body {
-    Body::from_stream(futures_util::stream::try_unfold(reader, |mut reader| async {
-        let mut chunk = Vec::with_capacity(CHUNK_BYTES);
-        let len = reader.read_buf(&mut chunk).await?;
-        io::Result::Ok((len > 0).then_some((chunk, reader)))
-    }))
 }
 
 async fn serve(State(folder): State<Arc<Folder>>, request: Parts) -> Response {
