@@ -322,9 +322,7 @@ impl Matches {
     }
 
     async fn begin_from_row(&self, row: &MatchRow, module: Module) -> Result<(), Refusal> {
-        let mut start = start_record::record(row, module.manifest())?;
-        // The row may be much older: a match waits until its module is compiled or signed.
-        start.unix_start_ms = self.context.unix_ms();
+        let mut start = start_record::record(row, module.manifest(), self.context.unix_ms())?;
         start.is_consistent = self.zone_rules(row).is_consistent;
         if start.is_consistent
             && let Err(why) = module.captures()

@@ -105,11 +105,11 @@ pub fn stored_durability(durability: Durability) -> store::Durability {
     }
 }
 
-/// The start record of this row's match.
+/// The start record of this row's match, which starts now. The row may be much older: a match waits until its module is compiled or signed.
 ///
 /// # Errors
 /// `internal` if this version cannot read the row.
-pub fn record(row: &MatchRow, manifest: &Manifest) -> Result<StartRecord, Refusal> {
+pub fn record(row: &MatchRow, manifest: &Manifest, unix_now_ms: u64) -> Result<StartRecord, Refusal> {
     let unreadable = |what: &str, error: serde_json::Error| {
         tracing::error!(target = %row.id, what, %error, "a match's row cannot be read");
         Refusal::new(ErrorCode::Internal, "the match's row cannot be read by this version")
@@ -144,7 +144,7 @@ pub fn record(row: &MatchRow, manifest: &Manifest) -> Result<StartRecord, Refusa
         seed: seed_of(row.seed, row.incarnation as u32),
         limits,
         invited,
-        unix_start_ms: row.created_at_ms,
+        unix_start_ms: unix_now_ms,
         incarnation: row.incarnation as u32,
         is_locked,
         is_consistent: false,
