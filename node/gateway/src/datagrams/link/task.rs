@@ -107,7 +107,6 @@ impl Running {
         };
         if let Some(error) = fault {
             debug!(
-                target: "rookery_gateway::datagrams::link",
                 peer = %connection.remote_address(), %error, "a client's datagrams are not taken any more"
             );
             link.counters.count(Outcome::Expelled);
