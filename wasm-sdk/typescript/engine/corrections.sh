@@ -31,6 +31,12 @@ within quickjs.c JS_NewAtomLen 's/\|\| !is_digit\(\*str\)/|| (!is_digit(*str) \&
 # A registry does not keep a target alive that is its own token, as each object of wasm-bindgen is.
 within quickjs.c js_finrec_register 's/js_dup\(token\)/token == target ? token : &/'
 for name in js_finrec_{free,mark}; do within quickjs.c "$name" 's/JS_\w+\(rt, fre->token/if (fre->token != fre->target) &/'; done
+# A shorter `length` deletes the items of an array with holes as it walks the shape. A deletion may compact the shape, which moves the other
+# properties to the front, so the walk then begins again. Each compaction halves the shape, so the time stays linear.
+within quickjs.c set_array_length 's/^( +)pr = &get_shape_prop\(sh\)\[i\];/\1if (!sh->deleted_prop_count) i = 0;\n&/'
+# A deletion fails if there is no memory to copy a shared shape.
+within quickjs.c set_array_length 's/delete_property\(ctx, p, pr->atom\);/if (delete_property(ctx, p, pr->atom) < 0) return -1;/'
+within quickjs.c set_array_length 's/if \(unlikely\(!ret\)\)/if (ret < 0) return -1; &/'
 within quickjs.c js_math_hypot 's/^\{/{ return rookery_math_hypot(ctx, argc, argv);/'
 for file in quickjs.c dtoa.c; do change $file '/^#include "dtoa.h"/a #include "corrections.h"'; done
 

@@ -1,4 +1,4 @@
-//! The corrections of QuickJS's parser (`wasm-sdk/typescript/engine/corrections.sh`). The expected values are those of Node.js 20.
+//! The corrections of QuickJS's parser and arrays (`wasm-sdk/typescript/engine/corrections.sh`). The expected values are those of Node.js.
 
 use super::compiled::interpreted;
 use super::{class, component, module, started};
@@ -68,6 +68,109 @@ fn keys_are_converted_and_iterators_are_closed_in_order() {
         "const g = async function* () { yield* async function* () { yield; }(); }(); await g.next(); g.return().then(() => f.push(1)); for (const e of 'abcd') await 0; return [...f, 2];",
     ];
     check(&bodies.map(|body| (body, "[1,2]")));
+}
+
+/// `filled(count, size)` is an array with holes, whose items were added out of order.
+const FILLED: &str = "const filled = (count, size) => {
+    const row = [];
+    for (let i = 0; i < count; i++) row[5 + (i * 37) % size] = i;
+    return row;
+};";
+
+fn check_with_holes(cases: &[(&str, &str)]) {
+    let bodies: Vec<String> = cases.iter().map(|(body, _)| format!("{FILLED} {body}")).collect();
+    let cases = bodies.iter().zip(cases).map(|(body, case)| (body.as_str(), case.1));
+    check(&cases.collect::<Vec<_>>());
+}
+
+#[test]
+fn a_shorter_length_removes_all_items_beyond_it_from_an_array_with_holes() {
+    check_with_holes(&[
+        (
+            "const row = filled(9, 100); row.length = 0; return [row.length, Object.keys(row)];",
+            "[0,[]]",
+        ),
+        (
+            "const row = filled(20, 100); row.name = 'a'; row.length = 17; return Object.entries(row);",
+            r#"[["5",0],["8",19],["12",11],["16",3],["name","a"]]"#,
+        ),
+        (
+            "const row = filled(20, 100); Object.defineProperty(row, 'length', { value: 6, writable: false });
+             return [Object.keys(row), Reflect.set(row, 'length', 0)];",
+            r#"[["5"],false]"#,
+        ),
+        // An item that cannot be deleted keeps those before it.
+        (
+            "const row = Object.defineProperty(filled(20, 100), 12, { configurable: false });
+             return [Reflect.set(row, 'length', 0), row.length, Object.keys(row)];",
+            r#"[false,13,["5","8","12"]]"#,
+        ),
+        // The largest indices are kept as strings.
+        (
+            "const row = []; for (let i = 0; i < 20; i++) row[2 ** 32 - 1 - i] = i; row.length = 1; return Object.keys(row);",
+            r#"["4294967295"]"#,
+        ),
+        // The wrong ones among many sizes and lengths, with and without earlier deletions.
+        (
+            "const wrong = [];
+             for (let count = 1; count < 70; count++) for (const length of [0, 6, 100, 500]) for (const deleted of [0, 7]) {
+                 const row = filled(count, 1000);
+                 for (const key of Object.keys(row).slice(0, deleted)) delete row[key];
+                 const kept = Object.entries(row).filter(([key]) => key < length);
+                 row.length = length;
+                 if (`${Object.entries(row)}` !== `${kept}`) wrong.push([count, length, deleted]);
+             }
+             return wrong.slice(0, 3);",
+            "[]",
+        ),
+        // A walk that began again after each deletion would pass the kept half 20,000 times, and exceed the budget of a call.
+        (
+            "const row = []; for (let i = 1; i <= 40000; i++) row[i * 10] = i; row.length = 200001; return [200000 in row, 200010 in row, 400000 in row];",
+            "[true,false,false]",
+        ),
+    ]);
+}
+
+#[test]
+fn a_walk_misses_no_property_while_others_are_deleted() {
+    let named = "const all = {}; for (let i = 0; i < 40; i++) all['k' + i] = i;";
+    let deleting =
+        "Object.defineProperty(all, 'k0', { get() { for (let i = 1; i < 39; i++) delete all['k' + i]; return 0; } });";
+    check_with_holes(&[
+        (
+            "const row = filled(40, 100); let seen = 0; for (const key in row) seen += delete row[key]; return [seen, Object.keys(row)];",
+            "[40,[]]",
+        ),
+        (
+            &format!("{named} let seen = 0; for (const key in all) seen += delete all[key]; return [seen, all];"),
+            "[40,{}]",
+        ),
+        (
+            &format!("{named} return JSON.parse(JSON.stringify(all), (key, value) => value < 39 ? undefined : value);"),
+            r#"{"k39":39}"#,
+        ),
+        (
+            &format!("{named} {deleting} return {{ ...all }};"),
+            r#"{"k0":0,"k39":39}"#,
+        ),
+        (
+            &format!("{named} {deleting} return Object.assign({{}}, all);"),
+            r#"{"k0":0,"k39":39}"#,
+        ),
+        (&format!("{named} {deleting} return Object.values(all);"), "[0,39]"),
+        (
+            "const row = filled(40, 100); row.splice(6); return Object.keys(row);",
+            r#"["5"]"#,
+        ),
+        (
+            "const row = filled(40, 100); row.length = 210; row.copyWithin(6, 105); return Object.keys(row);",
+            r#"["5"]"#,
+        ),
+        (
+            "const row = filled(40, 100).reverse().sort((a, b) => a - b); return [Object.keys(row).length, row.every((item, at) => item === at)];",
+            "[40,true]",
+        ),
+    ]);
 }
 
 #[test]
