@@ -257,8 +257,7 @@ impl Context {
         self.refusal_reason.clone()
     }
 
-    /// Returns the module of the match whose mail [`receive`](crate::Match::receive) has got. Returns `None` in all other calls, and for a
-    /// sender on a node of 0.2.0.
+    /// Returns the module of the match whose mail [`receive`](crate::Match::receive) has got. Returns `None` in all other calls.
     pub fn sender_module(&self) -> Option<&str> {
         self.sender_module.as_deref()
     }

@@ -3,7 +3,6 @@
 
 pub mod functions;
 mod requests;
-mod starting;
 mod tables;
 
 use std::cell::{Cell, OnceCell, RefCell};
@@ -15,9 +14,7 @@ use crate::manifest::{Codec, Durability, Manifest};
 use crate::matches::Match;
 use crate::payload::Payload;
 use crate::synced::{Root, RowKey, Seen};
-use crate::types::{
-    Entry, FROM, Failure, Invitee, LeaveReason, Player, Refusal, Role, STILL_STARTING, Saved, Seat, Setup, Signal, To,
-};
+use crate::types::{Entry, FROM, Failure, Invitee, LeaveReason, Player, Refusal, Role, Saved, Seat, Setup, Signal, To};
 
 use bindings::rookery::game as wit;
 
@@ -156,16 +153,11 @@ impl<S: Slot> bindings::Guest for S {
     fn start(made: bindings::Setup) -> Result<(), String> {
         tell_panics();
         S::prepare();
-        starting::follow(S::Game::manifest().start_timer_id());
         begin::<S>(S::Game::start(&mut context(), &setup(made)))
     }
 
     fn join(joined: bindings::Player, ctx: Vec<u8>) -> Result<(), String> {
         let player = player::<S>(joined);
-        // A player who returns from a refused transfer cannot be refused.
-        if starting::is_pending() && player.transferred_from() != Some(Node.match_id().as_str()) {
-            return Err(STILL_STARTING.to_owned());
-        }
         play::<S, _>(context(), |game, context| {
             game.join(context, &player, Payload::from(ctx))
         })
@@ -219,7 +211,6 @@ impl<S: Slot> bindings::Guest for S {
 
     fn answer(request: u32, outcome: Result<Vec<bindings::Entry>, String>) {
         if request == RECORDING_REQUEST {
-            // Entries come from a node of 0.3.0, which does not know the request.
             if let Err(why) = outcome {
                 let line = format!("trouble:request_failed\t\ta request about the recording is dropped: {why}");
                 Node.log(Level::Debug, &line);
@@ -266,7 +257,6 @@ impl<S: Slot> bindings::Guest for S {
     fn load(made: bindings::Setup, saved_by: String, state: Vec<u8>) -> Result<(), String> {
         tell_panics();
         S::prepare();
-        starting::follow(S::Game::manifest().start_timer_id());
         begin::<S>(S::Game::load(
             &mut context(),
             &setup(made),
@@ -318,12 +308,10 @@ impl Imports for Node {
 
     fn set_timer(&mut self, id: u32, after_ms: u32) {
         wit::clock::set_timer(id, after_ms);
-        starting::note_timer(id, Some(after_ms));
     }
 
     fn cancel_timer(&mut self, id: u32) {
         wit::clock::cancel_timer(id);
-        starting::note_timer(id, None);
     }
 
     fn random_bits(&mut self) -> u64 {

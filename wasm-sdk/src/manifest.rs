@@ -146,7 +146,7 @@ impl Manifest {
     /// [`answer`](crate::Match::answer) that makes the match ready. If it fires first, the players get in unless
     /// [`timer`](crate::Match::timer) finishes the match or sets it again.
     ///
-    /// A join waits for at most 10 s. The mock host and nodes of 0.3.0 refuse it instead.
+    /// A join waits for at most 10 s. The mock host refuses it instead.
     ///
     /// ```
     /// # use rookery_sdk::prelude::*;
@@ -267,10 +267,6 @@ impl Manifest {
         #[cfg(not(target_arch = "wasm32"))]
         faults.extend(rookery_state::steps::StepRule::of_manifest(&self.extra, self.tick_hz).err());
         faults
-    }
-
-    pub(crate) fn start_timer_id(&self) -> Option<u32> {
-        self.property("start-timer")?.parse().ok()
     }
 
     /// Returns a property of [`extra`](Self::extra). As on a node, the last value counts.

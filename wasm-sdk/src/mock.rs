@@ -73,8 +73,7 @@ use crate::matches::Match;
 use crate::payload::Payload;
 use crate::synced::syncer::NOT_SYNCED;
 use crate::types::{
-    Entry, FROM, Failure, Invitee, LeaveReason, PREVIOUS_SEAT, Player, Refusal, Role, STILL_STARTING, Saved, Seat,
-    Setup, Signal,
+    Entry, FROM, Failure, Invitee, LeaveReason, PREVIOUS_SEAT, Player, Refusal, Role, Saved, Seat, Setup, Signal,
 };
 
 use link::Link;
@@ -406,7 +405,9 @@ impl<M: Match> Host<M> {
         }
         let is_back = from.as_ref().is_some_and(|from| from.id == recorder.match_id);
         if recorder.is_starting() && !is_back {
-            return Err(JoinError::Refused(STILL_STARTING.to_owned()));
+            return Err(JoinError::Refused(
+                "the match's `start` has not finished yet".to_owned(),
+            ));
         }
         if recorder.is_full(role) {
             return Err(JoinError::Full);

@@ -103,8 +103,7 @@ impl Player {
         extra.find(|(name, _)| name == FROM).map(|(_, from)| from.as_str())
     }
 
-    /// Returns the module of the match in [`transferred_from`](Player::transferred_from). It is unknown only during an upgrade of the
-    /// nodes from 0.2.0.
+    /// Returns the module of the match in [`transferred_from`](Player::transferred_from).
     pub fn transferred_from_module(&self) -> Option<&str> {
         self.from_module.as_deref()
     }
@@ -121,9 +120,6 @@ pub(crate) const FROM: &str = "from";
 
 /// The property of a player who has come back after the grace period.
 pub(crate) const PREVIOUS_SEAT: &str = "previous-seat";
-
-/// The refusal of a join that cannot wait for the start timer.
-pub(crate) const STILL_STARTING: &str = "the match's `start` has not finished yet";
 
 /// A player for whom the matchmaker reserved a seat.
 #[derive(Debug, Clone, PartialEq, Eq)]

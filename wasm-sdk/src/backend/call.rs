@@ -175,7 +175,7 @@ impl Call {
         Some(value)
     }
 
-    /// Returns the body of a hook's request as it was sent. Nodes of 0.2.0 give none.
+    /// Returns the body of a hook's request as it was sent.
     pub fn body(&self) -> Option<&str> {
         self.invocation.body.as_deref()
     }

@@ -212,9 +212,8 @@ impl Recorder {
     }
 
     pub(super) fn is_starting(&self) -> bool {
-        self.manifest
-            .start_timer_id()
-            .is_some_and(|id| self.timers.contains_key(&id))
+        let timer = self.manifest.property("start-timer").and_then(|id| id.parse().ok());
+        timer.is_some_and(|id| self.timers.contains_key(&id))
     }
 
     /// Whether a player who joins by themselves gets in although the match is not joinable.

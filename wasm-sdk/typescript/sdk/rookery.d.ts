@@ -141,7 +141,7 @@ export interface Match<T extends MatchTypes = MatchTypes> {
   tick?(ctx: Context<T>, elapsedMs: number): void;
   /** Called when a timer of `ctx.setTimer` fires. */
   timer?(ctx: Context<T>, id: number): void;
-  /** Called with mail from another match. `sender` is its id. Its `module` is unknown only during an upgrade from 0.2.0. */
+  /** Called with mail from another match. `sender` is its id. */
   receive?(ctx: Context<T>, sender: string, data: unknown, module?: string): void;
   /** Called with the result of a numbered request. */
   answer?(ctx: Context<T>, request: number, outcome: Outcome): void;
@@ -244,7 +244,7 @@ export interface Player {
   previousSeat?: Seat;
   /** The id of the match that transferred the player. Without it, the `data` of `join` comes from the client and must not be trusted. */
   transferredFrom: string | undefined;
-  /** The module of that match. It is unknown only during an upgrade from 0.2.0. */
+  /** The module of that match. */
   transferredFromModule?: string | undefined;
   extra: Record<string, string>;
 }

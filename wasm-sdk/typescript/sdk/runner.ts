@@ -99,7 +99,7 @@ export class Runner {
   }
 
   join([seat, id, name, role, team, pairs]: PlayerRow, data: Payload): string | undefined {
-    // A node of 0.3.0 and the mock host do not make a join wait.
+    // The mock host does not make a join wait.
     if (this.starting.isPending) return "the match's `start` has not finished yet";
     const extra = Object.fromEntries(pairs);
     const transferredFromModule = extra.from === this.matchId ? this.manifest.name : extra["from-module"];
@@ -167,7 +167,6 @@ export class Runner {
 
   answer(request: number, rows: Answer): void {
     if (request === RECORDING_REQUEST && this.backend) {
-      // Entries come from a node of 0.3.0, which does not know the request.
       if (typeof rows === "string") report(this.host, "request_failed", "", `a request about the recording is dropped: ${rows}`, UNLOGGED);
       this.synced?.skip();
       return;
