@@ -13,13 +13,13 @@ namespace Rookery
         internal Room(Json json)
         {
             Match = json["match"].AsString();
-            Code = json["code"].AsString(Match);
+            Code = json["code"].AsString();
         }
 
         /// <summary>The match's id.</summary>
         public string Match { get; }
 
-        /// <summary>The code by which others join. A node of an earlier version draws none, and this is the id.</summary>
+        /// <summary>The code by which others join.</summary>
         public string Code { get; }
     }
 

@@ -38,8 +38,7 @@ namespace Rookery
             events = new KeptEvents(Loop);
             Values = new MatchValues(events);
             Sit(joined);
-            // Nodes of earlier versions do not send `rejoined`.
-            Rejoined = joined["rejoined"].AsBool(listeners.Exists(other => other.Seat == Seat));
+            Rejoined = joined["rejoined"].AsBool();
             listeners.Add(this);
             Hold();
         }

@@ -380,7 +380,7 @@ impl Driver {
                 Input::Connected(socket)
             }
             SocketEvent::Closed { code, reason } => {
-                // A node of an earlier version, or a proxy, does not say its limit.
+                // A proxy does not say its limit.
                 if code == CLOSED_TOO_LARGE {
                     self.frame_max = self.largest_sent.saturating_sub(1).max(FRAME_MIN);
                 }

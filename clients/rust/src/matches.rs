@@ -137,7 +137,7 @@ impl Match {
     /// [`Match::leave`]. Whatever the outcome, dropping a handle that the seat has now does not give it up any more.
     ///
     /// # Errors
-    /// The server refuses, as a node of an earlier version does with `unknown_type`; the match goes on.
+    /// The server refuses; the match goes on.
     pub async fn detach(&self) -> Result<(), Error> {
         self.table.keeping.has_detached.store(true, Ordering::Release);
         let (seat, table, detaches) = (self.table.seat, Arc::downgrade(&self.table), true);

@@ -41,7 +41,7 @@ pub struct Connect {
 pub struct Room {
     /// The match's id.
     pub id: String,
-    /// What players give to [`Rookery::join`]. A node of an earlier version draws no code: it is the match's id then.
+    /// What players give to [`Rookery::join`].
     pub code: String,
 }
 
@@ -304,7 +304,7 @@ impl Rookery {
     /// Creates a match and returns its id. It seats nobody: join it next. `fields` are those of `match.create` besides `module`.
     ///
     /// # Errors
-    /// The server refuses. With [`Code::ConnectionLost`] the match may exist. A `password` is `unavailable` on a node of 0.3.0.
+    /// The server refuses. With [`Code::ConnectionLost`] the match may exist.
     pub async fn create(&self, module: &str, fields: Value) -> Result<String, Error> {
         let answer = self
             .ask(request("match.create", fields).with_text("module", module))
@@ -327,7 +327,6 @@ impl Rookery {
             Answer::Message(created) => (created.text("match").to_owned(), created.text("code").to_owned()),
             Answer::Match(joined) => (joined.id(), String::new()),
         };
-        let code = if code.is_empty() { id.clone() } else { code };
         Ok(Room { id, code })
     }
 

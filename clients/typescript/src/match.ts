@@ -93,8 +93,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
     this.#key = key;
     this.sit(joined);
     this.wantsSeat = joined.lasting;
-    // Nodes of earlier versions do not send `rejoined`.
-    this.rejoined = joined.rejoined ?? Array.from(listeners).some((other) => (other as Match).seat === joined.seat);
+    this.rejoined = !!joined.rejoined;
     this.#listeners = listeners.add(this);
     // The application gets to attach its handlers before it hears anything.
     this.hold()();

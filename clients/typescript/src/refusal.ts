@@ -22,7 +22,7 @@ export interface Reason {
   retry?: boolean;
 }
 
-// For the client's own codes, and for nodes of earlier versions, which do not send `retry`.
+// For reasons without `retry`, such as the client's own.
 const TEMPORARY =
   /^(rate_limited|not_ready|draining|unavailable|internal|queue.full|world.not_online|network|backlog_full|connection_lost|timeout)$/;
 

@@ -330,8 +330,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     { signal, ...options }: JoinOptions & Pick<Requests["match.create"], "params" | "password"> = {},
   ): Promise<{ match: string; code: string }> {
     const { match, code } = await this.request("match.create", { module, ...options, private: true, code: true }, signal);
-    // A node of an earlier version draws no code. The match's id works in its place.
-    return { match, code: code ?? match };
+    return { match, code: code as string };
   }
 
   /** Joins a running match's audience, if the module's gate `watch` allows it. Needs `import "@rookery/client/watch"`. */

@@ -490,7 +490,7 @@ export class Session implements SeatHost {
       if (waiting.call !== call) continue;
       waiting.call = 0;
       if (waiting.dueAt === NEVER || waiting.isPaused) this.#calls.delete(waiting);
-      else if (JOINS.has(waiting.message.type) && this.opened?.revision) this.#say({ type: "match.abort", request: waiting.id });
+      else if (JOINS.has(waiting.message.type)) this.#say({ type: "match.abort", request: waiting.id });
     }
   }
 
@@ -513,10 +513,6 @@ export class Session implements SeatHost {
 
   #sendCall(waiting: Call): void {
     const { message, wasSent } = waiting;
-    // Such a node would create the room without its password.
-    if (message.type === "match.create" && message.password && !this.opened?.revision) {
-      return this.#refuse(waiting, reason("unavailable", "the node is too old for passwords"));
-    }
     waiting.id = this.#lastId + 1;
     waiting.dueAt = this.now + ANSWER_MS;
     waiting.wasSent = true;
@@ -693,8 +689,8 @@ export class Session implements SeatHost {
   }
 
   /**
-   * The server closed the connection because of a frame's size, and would do so again: a node of an earlier version, or a proxy, does not
-   * say its limit. The largest request is refused, and so are later ones of its size.
+   * The server closed the connection because of a frame's size, and would do so again: a proxy does not say its limit. The largest
+   * request is refused, and so are later ones of its size.
    */
   #dropLargest(): void {
     const sizes = Array.from(this.#asked).map(([id, { message }]) => ({ id, size: payloadBytes(message) }));

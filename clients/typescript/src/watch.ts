@@ -3,8 +3,7 @@
 
 import { copyMessage } from "./frames.js";
 import type { MatchTypes } from "./match.js";
-import type { Ask, MatchName, WithViewer } from "./port.js";
-import { reason } from "./refusal.js";
+import type { MatchName, WithViewer } from "./port.js";
 import { Audiences } from "./watch/audiences.js";
 import { patiently } from "./watch/backoff.js";
 import { ClipMatch, needSeat } from "./watch/clip_match.js";
@@ -18,11 +17,7 @@ export type { WatchEvents } from "./watch/live.js";
 export type { ReplayEvents } from "./watch/replay.js";
 export type { Replay, ReplayOptions, WatchedMatch, WatchOptions };
 
-(globalThis as WithViewer).rookeryViewer = (game, askNode, errorOf, warn) => {
-  const ask: Ask = (...request) =>
-    askNode(...request).catch((error) => {
-      throw error?.code === "unknown_type" ? errorOf(reason("unavailable", "the node is too old for watching and replays")) : error;
-    });
+(globalThis as WithViewer).rookeryViewer = (game, ask, errorOf, warn) => {
   const host = { game, ask, errorOf, warn };
   const audiences = new Audiences(host);
   return {

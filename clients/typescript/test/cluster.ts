@@ -86,8 +86,6 @@ class Refused {
 }
 
 export class Cluster {
-  /** Whether it answers as a node of the first release does: without `frame_max`, `now`, `rejoined` and `retry`. */
-  isOld = false;
   nodes: string[] = [];
   /** The nodes' Unix time less the clock's. */
   epoch = 1_800_000_000_000;
@@ -257,7 +255,7 @@ export class Cluster {
         this.seats.set(`${match} ${player}`, taken);
         const joined = { match, module: "x", seat: taken.seat, seq: 1, n: taken.n, at: 0, players: [], codec: "json", tick_hz: 0 };
         return [
-          { type: "match.joined", ...joined, ...(seat && !this.isOld ? { rejoined: true } : {}) },
+          { type: "match.joined", ...joined, ...(seat ? { rejoined: true } : {}) },
           { type: "match.data", match, seq: 1, at: 0, key: "name", data: match },
           ...(seat ? [] : [{ type: "match.data", match, seq: 2, at: 0, data: "welcome" }]),
         ];
@@ -327,7 +325,7 @@ export class Cluster {
       else gone.push({ match, why: "join_again" });
     }
     const opened = { session: "s", player: family.player, node: new URL(connection.url).host, nodes: this.nodes, resume_token: "r" };
-    const limits = { grace_ms: GRACE_MS, heartbeat_ms: 15_000, ...(this.isOld ? {} : { frame_max: FRAME_MAX, now: this.unixMs }) };
+    const limits = { grace_ms: GRACE_MS, heartbeat_ms: 15_000, frame_max: FRAME_MAX, now: this.unixMs };
     return [{ type: "session.opened", ...opened, resumed: !!resume, matches, gone, ...limits }];
   }
 }

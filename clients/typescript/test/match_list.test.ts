@@ -66,7 +66,7 @@ test("a watcher that is stopped while its answer is under way shows nothing", as
   assert.equal(browser.cluster.heard.filter(({ type }) => type === "match.list").length, 1);
 });
 
-test("mods are listed by pages, and an older node's refusal is passed on", async () => {
+test("mods are listed by pages, and a refusal is passed on", async () => {
   const browser = new Browser();
   const [game, { cluster }] = [browser.client(), browser];
   await browser.done(game.guest());
@@ -75,6 +75,6 @@ test("mods are listed by pages, and an older node's refusal is passed on", async
   assert.deepEqual([modules[0]?.module, modules[0]?.players, cursor], ["ana.ctf", 3, "b"]);
   const asked = cluster.heard.findLast(({ type }) => type === "module.list");
   assert.deepEqual([asked?.limit, asked?.cursor], [1, "a"]);
-  cluster.listed = refusal("unknown_type");
-  await browser.done(assert.rejects(game.mods(), { code: "unknown_type" }));
+  cluster.listed = refusal("forbidden");
+  await browser.done(assert.rejects(game.mods(), { code: "forbidden" }));
 });

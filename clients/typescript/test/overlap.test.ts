@@ -145,7 +145,6 @@ test("queue asks three times for a reserved seat whose match is unavailable, and
 async function interleave(seed: number): Promise<void> {
   const browser = new Browser(seed);
   const { clock, cluster } = browser;
-  cluster.isOld = seed % 3 === 0;
   const game = browser.client({ keep: clock.pick(["memory", "tab", "browser"] as const) ?? "memory" });
   const outcomes: [string, Outcome<unknown>][] = [];
   const [matches, channels, stops] = [new Set<Match>(), new Set<Channel>(), [] as AbortController[]];

@@ -213,11 +213,11 @@ test("a detach waits for the inputs before it, for 5 s at most, and goes before 
   }
 });
 
-test("a detach that an older node refuses keeps the match, which can still be left", () => {
+test("a detach that the node refuses keeps the match, which can still be left", () => {
   const talk = detach();
-  talk.refuse("match.detach", "unknown_type");
+  talk.refuse("match.detach", "forbidden");
   talk.send("a");
-  assert.deepEqual([talk.results.get(100), kinds(talk)], ["unknown_type", ["match.send"]]);
+  assert.deepEqual([talk.results.get(100), kinds(talk)], ["forbidden", ["match.send"]]);
   talk.step({ type: "leave", seat: talk.seat, call: 101 });
   assert.deepEqual(kinds(talk), ["match.send", "match.leave"]);
 });
@@ -227,7 +227,7 @@ test("an aborted join keeps only a lasting seat that the player had before", () 
     const talk = opened();
     talk.step({ type: "cancel", call: talk.ask({ type: "match.join", match: "m" }) });
     talk.answer("match.join", { ...JOINED, ...seat });
-    assert.deepEqual(kinds(talk), [seat.rejoined && seat.lasting ? "match.detach" : "match.leave"]);
+    assert.deepEqual(kinds(talk), ["match.abort", seat.rejoined && seat.lasting ? "match.detach" : "match.leave"]);
   }
 });
 
@@ -389,7 +389,7 @@ test("a request that is cancelled before it has left is never sent, and the seat
   assert.deepEqual(kinds(talk), []);
   talk.step({ type: "cancel", call: talk.ask({ type: "match.join", match: "m" }) });
   talk.answer("match.join", JOINED);
-  assert.deepEqual(kinds(talk), ["match.leave"]);
+  assert.deepEqual(kinds(talk), ["match.abort", "match.leave"]);
 });
 
 test("when a proxy closes the socket for a frame's size, the largest request is refused", () => {
@@ -403,8 +403,7 @@ test("when a proxy closes the socket for a frame's size, the largest request is 
 });
 
 test("a join that is aborted is taken back at the node, and is sent again if it was asked for meanwhile", () => {
-  const talk = new Conversation();
-  talk.open({ revision: 1 });
+  const talk = opened();
   const quick = { type: "match.quick", module: "x" };
   talk.step({ type: "cancel", call: talk.ask(quick) });
   const again = talk.ask(quick);
@@ -414,14 +413,6 @@ test("a join that is aborted is taken back at the node, and is sent again if it 
   talk.step({ type: "cancel", call: again });
   talk.refuse("match.quick", "aborted");
   assert.deepEqual(kinds(talk), ["match.abort"]);
-});
-
-test("a node that would ignore a password gets no request for such a room", () => {
-  const talk = opened();
-  const call = talk.ask({ type: "match.create", module: "x", password: "secret" });
-  assert.deepEqual([talk.results.get(call), kinds(talk)], ["unavailable", []]);
-  talk.ask({ type: "match.create", module: "x", password: "" });
-  assert.deepEqual(kinds(talk), ["match.create"]);
 });
 
 test("after the grace period the seat joins again with its password, and is reset once", () => {

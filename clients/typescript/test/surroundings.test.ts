@@ -84,28 +84,25 @@ test("every kind of bytes is sent as bytes, and bytes inside of a value are refu
   assert.equal(await browser.outcome(match.send(new Blob(["x"]))), "TypeError");
 });
 
-for (const age of ["new", "old"]) {
-  test(`values above the frame limit of a node that is ${age} are reported, and cost at most one connection`, async () => {
-    const browser = new Browser();
-    browser.cluster.isOld = age === "old";
-    const game = await browser.guest();
-    const codes = new Set<string>();
-    game.on("error", ({ code }) => codes.add(code));
-    const match = await browser.done(game.join("m"));
-    const inputs = [];
-    for (let frame = 0; frame < 100; frame++) {
-      // 35,000 characters, and 70,000 bytes.
-      match.latest("world", "é".repeat(35_000));
-      match.latest("world", frame);
-      inputs.push(watch(match.send(frame)));
-      await browser.clock.pass(50);
-    }
-    const [large, small] = [watch(match.send("x".repeat(70_000))), watch(match.send("x".repeat(65_000)))];
-    await browser.clock.pass(1000);
-    assert.deepEqual([sockets(browser).length, [...codes]], [age === "old" ? 2 : 1, ["too_large"]]);
-    assert.deepEqual([large.is, small.is, inputs.every(({ is }) => is === "done")], ["too_large", "done", true]);
-  });
-}
+test("values above the node's frame limit are reported, and cost no connection", async () => {
+  const browser = new Browser();
+  const game = await browser.guest();
+  const codes = new Set<string>();
+  game.on("error", ({ code }) => codes.add(code));
+  const match = await browser.done(game.join("m"));
+  const inputs = [];
+  for (let frame = 0; frame < 100; frame++) {
+    // 35,000 characters, and 70,000 bytes.
+    match.latest("world", "é".repeat(35_000));
+    match.latest("world", frame);
+    inputs.push(watch(match.send(frame)));
+    await browser.clock.pass(50);
+  }
+  const [large, small] = [watch(match.send("x".repeat(70_000))), watch(match.send("x".repeat(65_000)))];
+  await browser.clock.pass(1000);
+  assert.deepEqual([sockets(browser).length, [...codes]], [1, ["too_large"]]);
+  assert.deepEqual([large.is, small.is, inputs.every(({ is }) => is === "done")], ["too_large", "done", true]);
+});
 
 test("objects work behind Vue's proxies, and behind one that wraps everything", async () => {
   const deep = <T extends object>(target: T): T =>

@@ -96,11 +96,11 @@ test("a view changes at once, and stays after a refusal", async () => {
   assert.deepEqual([match.seat, match.isOver], [2, false]);
 });
 
-test("a watcher comes back to the same view and rows through temporary refusals and an old node", async () => {
+test("a watcher comes back to the same view and rows through temporary refusals", async () => {
   const { cinema, match, synced, events } = await watching();
   await cinema.done(match.view(2));
   synced.on("cars", { remove: () => events.push("removed") });
-  cinema.refusals = ["unavailable", "unknown_type", "rate_limited"];
+  cinema.refusals = ["unavailable", "draining", "rate_limited"];
   cinema.cut();
   await cinema.clock.pass(5000);
   const { match: name, seat, password } = cinema.asked.at(-1) ?? assert.fail();
@@ -169,11 +169,8 @@ test("/state may be loaded after the view has begun", async () => {
   assert.equal((await watching("json", "late")).synced.state.cars.size, 1);
 });
 
-test("a missing import and an old node are named", async () => {
+test("a missing import is named", async () => {
   const stage = new Stage();
   await stage.join();
   assert.throws(() => stage.game.watch(LINK), /import "@rookery\/client\/watch"/);
-  const cinema = await new Cinema().enter();
-  cinema.refusals = ["unknown_type"];
-  await assert.rejects(cinema.done(cinema.game.watch(LINK)), { code: "unavailable", message: /too old/ });
 });

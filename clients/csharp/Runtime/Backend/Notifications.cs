@@ -113,7 +113,7 @@ namespace Rookery
             {
                 isListing = false;
                 if (error is null) Take(listed.Result, asker);
-                // A node of an earlier version has no notifications. The next connection asks again.
+                // After a final refusal the next connection asks again.
                 else if (error is RookeryException { Retry: true } refusal) listAt = client.Now + refusal.Details["retry_ms"].AsDouble(RetryMs);
             });
         }

@@ -15,7 +15,7 @@ namespace Rookery.Machine
         public string Message { get; }
         public Json Details { get; }
 
-        /// <summary>The server's word on a retry. The client's own codes and nodes of earlier versions have none.</summary>
+        /// <summary>The server's word on a retry. The client's own codes have none.</summary>
         public bool? Retry { get; }
 
         /// <summary>Whether the same call may succeed later.</summary>

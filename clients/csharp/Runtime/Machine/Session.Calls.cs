@@ -21,9 +21,6 @@ namespace Rookery.Machine
         private readonly List<Call> calls = new List<Call>();
         private int lastSeat;
 
-        // Whether the node knows passwords and aborts.
-        private bool HasRevision => Opened?["revision"].AsInt() > 0;
-
         private bool RefusesCalls(long call)
         {
             if (link.Phase != Phase.Stopped) return false;
@@ -46,7 +43,7 @@ namespace Rookery.Machine
             {
                 waiting.Number = 0;
                 if (waiting.DueAt == Never || waiting.IsPaused) calls.Remove(waiting);
-                else if (waiting.IsJoin && HasRevision) Say(Message("match.abort").With("request", waiting.Id));
+                else if (waiting.IsJoin) Say(Message("match.abort").With("request", waiting.Id));
             }
         }
 
@@ -98,14 +95,7 @@ namespace Rookery.Machine
             for (var at = 0; at < calls.Count; at++)
             {
                 var waiting = calls[at];
-                if (waiting.DueAt != Never || WaitsForLeave(waiting)) continue;
-                // Such a node would create the room without its password.
-                if (waiting.LocksRoom && !HasRevision)
-                {
-                    Refuse(waiting, new Reason("unavailable", "the node is too old for passwords"));
-                    at--;
-                }
-                else SendCall(waiting);
+                if (waiting.DueAt == Never && !WaitsForLeave(waiting)) SendCall(waiting);
             }
         }
 
@@ -213,8 +203,6 @@ namespace Rookery.Machine
             public bool IsPaused { get; set; }
 
             public bool IsJoin => Type is "match.join" or "match.quick" or "world.enter";
-
-            public bool LocksRoom => Type == "match.create" && Message["password"].HasValue && Message["password"].AsStringOrNull() != "";
 
             // Twice is not the same as once for these, so the application decides what to do when the answer was lost.
             public bool IsOnce => Type is "match.create" or "channel.send" or "storage.put" or "storage.delete" or "party.leave"

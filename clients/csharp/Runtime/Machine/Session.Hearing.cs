@@ -169,8 +169,8 @@ namespace Rookery.Machine
             if (tickets.Remove(ticket)) Report(new Json { ["type"] = "queue.expired", ["ticket"] = ticket });
         });
 
-        // The server closed the connection because of a frame's size, and would do so again: a node of an earlier version, or a proxy,
-        // does not say its limit. The largest request is refused, of equals the earliest, and so are later ones of its size.
+        // The server closed the connection because of a frame's size, and would do so again: a proxy does not say its limit.
+        // The largest request is refused, of equals the earliest, and so are later ones of its size.
         private void DropLargest()
         {
             if (asked.Count == 0 || link.Phase != Phase.Open) return;

@@ -227,7 +227,7 @@ namespace Rookery.Tests.Client
         public static void TheSeatIsKeptUntilEachObjectHasLeft()
         {
             var (rig, lefts) = (Rig.Online(), 0);
-            var (first, second) = (rig.Join(), rig.Join());
+            var (first, second) = (rig.Join(), rig.Join(rejoined: true));
             first.Left += () => lefts++;
             var leaves = new[] { first.LeaveAsync(), first.LeaveAsync() };
             var late = first.SendAsync(1);

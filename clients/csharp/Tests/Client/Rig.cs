@@ -95,10 +95,10 @@ namespace Rookery.Tests.Client
 
         public static Json Data(int seq) => new Json { ["type"] = "match.data", ["match"] = MatchId, ["seq"] = seq, ["at"] = 50 * seq, ["data"] = seq };
 
-        public Match Join()
+        public Match Join(bool rejoined = false)
         {
             var join = Client.QuickMatchAsync("duel");
-            Answer("match.quick", Joined());
+            Answer("match.quick", Joined().With("rejoined", rejoined));
             Pass();
             return Result(join);
         }

@@ -36,7 +36,7 @@ impl Rookery {
     /// of `match.mine`: `game.mine(json!({"module": "chess"}))`.
     ///
     /// # Errors
-    /// The server refuses. A node of an earlier version does not know the request.
+    /// The server refuses.
     pub async fn mine(&self, query: Value) -> Result<OwnMatchPage, Error> {
         self.read("match.mine", query).await
     }
@@ -44,7 +44,7 @@ impl Rookery {
     /// Returns the matches in which the player sits or is expected, and their tickets: also after a restart, and from another device.
     ///
     /// # Errors
-    /// The server refuses. A node of 0.3.0 does not know the request.
+    /// The server refuses.
     pub async fn current(&self) -> Result<CurrentPlaces, Error> {
         self.read("player.current", Value::Null).await
     }

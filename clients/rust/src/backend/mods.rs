@@ -22,7 +22,7 @@ impl Rookery {
     /// give its `module` to [`Rookery::quick`] or [`Rookery::create`].
     ///
     /// # Errors
-    /// The server refuses. A node of 0.4.0 does not know the request.
+    /// The server refuses.
     pub async fn mods(&self, query: Value) -> Result<ModPage, Error> {
         self.read("module.list", query).await
     }

@@ -96,7 +96,7 @@ impl Inbox {
     /// Waits for the next notification, also while the client is offline. Safe to cancel.
     ///
     /// # Errors
-    /// The node refuses for good, as one of an earlier version does, or the runtime ends.
+    /// The node refuses for good, or the runtime ends.
     pub async fn next(&mut self) -> Result<Notification, Error> {
         loop {
             if let Some(notification) = self.ready.pop_front() {

@@ -116,7 +116,7 @@ impl Calls {
     pub(super) fn cancel(&mut self, call: CallId, wire: &mut Wire) {
         match self.calls.get_mut(&call) {
             Some(waiting) if matches!(waiting.state, State::Sent { .. } | State::Unwanted) => {
-                if waiting.state != State::Unwanted && waiting.message.is_join() && wire.revision > 0 {
+                if waiting.state != State::Unwanted && waiting.message.is_join() {
                     wire.say(Message::new("match.abort").with("request", Tree::Int(waiting.request)));
                     waiting.is_aborted = true;
                 }
@@ -128,17 +128,9 @@ impl Calls {
 
     /// Sends what waits, except for joins that may lead to one of the matches that are being left.
     pub(super) fn send(&mut self, leaving: &[String], wire: &mut Wire) {
-        self.calls.retain(|id, call| {
+        for (id, call) in &mut self.calls {
             if call.state != State::Unsent || leaving.iter().any(|target| call.message.may_join(target)) {
-                return true;
-            }
-            // Such a node would create the room without its password.
-            if wire.revision == 0 && call.message.kind == "match.create" && call.message.has_password() {
-                wire.refuse(
-                    *id,
-                    Error::new(ErrorCode::Unavailable, "the node is too old for passwords"),
-                );
-                return false;
+                continue;
             }
             let due_at = wire.now + ANSWER_MS;
             (call.state, call.expected_until) = (State::Sent { due_at }, Some(due_at));
@@ -147,8 +139,7 @@ impl Calls {
             wire.ask(message, Asked::Call(*id));
             call.sends += 1;
             call.message.fields.remove("fresh");
-            true
-        });
+        }
     }
 
     /// Returns whether a request is under way that may give the player a seat in this match.

@@ -355,7 +355,6 @@ impl Session {
             resume_token: opened.text("resume_token").to_owned(),
         });
         self.wire.open_again_at = None;
-        self.wire.revision = opened.number("revision").unwrap_or_default();
         let heartbeat_ms = opened.number("heartbeat_ms").unwrap_or(15_000);
         self.wire
             .link

@@ -43,8 +43,6 @@ pub(super) struct Wire {
     pub(super) clock: ServerClock,
     /// The session is to be opened again then: where a player went was not decided.
     pub(super) open_again_at: Option<Time>,
-    /// The `revision` of the node's `session.opened`; 0 if it has none.
-    pub(super) revision: u64,
     effects: Vec<Effect>,
     /// The requests without an answer, with their sizes and the times at which they left.
     asked: BTreeMap<i64, (Asked, usize, Time)>,
@@ -59,7 +57,6 @@ impl Wire {
             link,
             clock: ServerClock::default(),
             open_again_at: None,
-            revision: 0,
             effects: Vec::new(),
             asked: BTreeMap::new(),
             last_id: 0,

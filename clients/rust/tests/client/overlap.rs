@@ -7,9 +7,16 @@ use super::playing::{echo, says};
 
 #[tokio::test]
 async fn two_joins_are_two_handles_and_each_works_until_its_own_leave() {
-    let server = Server::start(echo).await;
+    let server = Server::start(|connection, asked| {
+        let mut answers = echo(connection, asked);
+        if asked["type"] == "match.join" {
+            answers[0]["rejoined"] = true.into();
+        }
+        answers
+    })
+    .await;
     let game = server.guest().await;
-    let (one, two) = (game.join("m", ()).await.unwrap(), game.join("m", ()).await.unwrap());
+    let (one, two) = (game.quick("x", ()).await.unwrap(), game.join("m", ()).await.unwrap());
     assert_eq!((one.rejoined(), two.rejoined()), (false, true));
     let (first, again) = tokio::join!(one.leave(), one.leave());
     assert_eq!((first, again, one.is_over()), (Ok(()), Ok(()), true));

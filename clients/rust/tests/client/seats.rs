@@ -9,12 +9,7 @@ use super::playing::says;
 
 #[tokio::test]
 async fn a_join_whose_future_is_dropped_is_aborted() {
-    let server = Server::start(|connection, asked| {
-        let mut answers = opens(connection, asked);
-        answers.iter_mut().for_each(|opened| opened["revision"] = 1.into());
-        answers
-    })
-    .await;
+    let server = Server::start(opens).await;
     let game = server.guest().await;
     tokio::select! {
         _ = game.quick("x", ()) => panic!("the join is not answered"),

@@ -25,7 +25,7 @@ fn join_cancel_join_is_one_request_and_ends_with_a_seat() {
     talk.step(Input::Cancel(first));
     let second = talk.ask(join());
     talk.answer("match.join", joined(json!({})));
-    assert_eq!((talk.result(second), said(&talk)), (Some("done"), vec![]));
+    assert_eq!((talk.result(second), said(&talk)), (Some("done"), vec!["match.abort"]));
 }
 
 #[test]
@@ -137,9 +137,13 @@ impl World {
         let mut answer = match asked.kind.as_str() {
             "session.open" => json!({"type": "session.opened"}),
             "match.leave" => json!({"type": "match.left", "match": "m"}),
+            // The abort comes too late for its join.
+            "match.abort" => json!({"type": "match.aborting"}),
             _ => joined(json!({})),
         };
-        self.is_seated = answer["type"] == "match.joined";
+        if asked.kind != "match.abort" {
+            self.is_seated = answer["type"] == "match.joined";
+        }
         answer["id"] = asked.id.into();
         self.step(Input::Heard(self.socket, answer.try_into().unwrap()));
     }

@@ -74,7 +74,7 @@ export class Inbox {
         if (notifications.length && this.#last < last) this.#isBehind = true;
       }
     } catch (error) {
-      // A node of an earlier version has no notifications. The next connection asks again.
+      // After a final refusal the next connection asks again.
       const { retry, retryMs = RETRY_MS } = error as RookeryError;
       if (this.game.link === "online" && (retry || this.#isBehind)) this.#retry = setTimeout(() => this.catchUp(), retryMs);
     }

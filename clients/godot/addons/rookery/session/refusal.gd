@@ -1,7 +1,7 @@
 extends RefCounted
 ## Why something was not done: a dictionary with `code`, `message` and `details`, as in the server's errors.
 
-# For the client's own codes, and for nodes of earlier versions, which do not send `retry`.
+# For refusals without `retry`, such as the client's own.
 const _TEMPORARY: Array[String] = [
 	"rate_limited",
 	"not_ready",

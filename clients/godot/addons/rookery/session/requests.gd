@@ -28,8 +28,6 @@ const _ONCE: Array[String] = [
 
 ## The seats by their keys.
 var seats := {}
-## Whether the node has told a revision of the protocol, as all do that know passwords and `match.abort`.
-var has_revision := false
 
 var _out: _Outbox
 var _interests: _Interests
@@ -108,7 +106,7 @@ func cancel(call_id: int) -> void:
 		request.call_id = 0
 		if request.due_at == INF or request.is_paused:
 			_waiting.erase(request)
-		elif request.message.type in _JOINS and has_revision:
+		elif request.message.type in _JOINS:
 			_out.ask({"type": "match.abort", "request": request.id})
 
 
@@ -154,10 +152,6 @@ func _may_join(seat: _Seat, request: _Request) -> bool:
 
 func _send(request: _Request) -> void:
 	var message := request.message
-	# Such a node would create the room without its password.
-	if message.type == "match.create" and message.get("password") and not has_revision:
-		_refuse(request, _Refusal.make("unavailable", "the node is too old for passwords"))
-		return
 	var is_repeat := request.was_sent
 	request.id = _out.last_id + 1
 	request.due_at = _out.now + _ANSWER_MS

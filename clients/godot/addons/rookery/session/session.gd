@@ -228,7 +228,6 @@ func _begin(answer: Dictionary) -> void:
 	opened = answer
 	if answer.get("frame_max"):
 		frame_max = answer.frame_max
-	_requests.has_revision = true if answer.get("revision") else false
 	_out.open_again_at = INF
 	link.opened(_out.now, answer.heartbeat_ms, answer.nodes)
 	_show("online")

@@ -104,10 +104,8 @@ impl Session {
     }
 
     fn joined(&mut self, call: CallId, is_wanted: bool, asked: &Message, answer: &Message) {
-        let (mut joined, is_lasting) = (Joined::read(answer, "match"), answer.is_true("lasting"));
+        let (joined, is_lasting) = (Joined::read(answer, "match"), answer.is_true("lasting"));
         let seat = if let Some(seat) = self.seats.values_mut().find(|seat| seat.target == joined.target) {
-            // Nodes of earlier versions do not say it.
-            joined.rejoined |= joined.seat == seat.number;
             if is_wanted {
                 seat.hold(&mut self.wire);
             }
