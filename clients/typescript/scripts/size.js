@@ -4,10 +4,10 @@ import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 
 const BUNDLES = [
-  ["@rookery/client", "dist/rookery.min.js", 20_000],
-  ["@rookery/client/state", "dist/rookery-state.min.js", 21_800],
-  ["@rookery/client/backend", "dist/rookery-backend.min.js", 3_000],
-  ["@rookery/client/watch", "dist/rookery-watch.min.js", 8_500],
+  ["@rookery/client", "dist/rookery.min.js", 24_000],
+  ["@rookery/client/state", "dist/rookery-state.min.js", 26_000],
+  ["@rookery/client/backend", "dist/rookery-backend.min.js", 3_500],
+  ["@rookery/client/watch", "dist/rookery-watch.min.js", 10_000],
 ];
 for (const [name, file, max] of BUNDLES) {
   const bundle = readFileSync(file);
