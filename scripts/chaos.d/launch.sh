@@ -14,7 +14,6 @@
 #     --binary PATH        the version after; else ROOKERY_BIN, or a build with the profile `dist`. Give both the same optimisation
 #     --only-released      the released version in both roles
 #     --short              the form of the tests: dev builds, 2,000 players, no zod, and no check of times or of the share of successes
-#     --write              puts the table of the seeds into docs/internals/chaos.md
 #     --logs DIR           for the nodes' logs and each seed's report, instead of a new directory in target/chaos
 #
 # The databases are in TMPDIR (/var/tmp), and are deleted afterwards. The nodes take ROOKERY_SECTION__KEY from the environment.

@@ -8,7 +8,7 @@ import { CardsCluster } from "./cluster.mjs";
 import { Database } from "./database.mjs";
 import { buildGame } from "./game.mjs";
 import { readOptions } from "./options.mjs";
-import { SUMMARY, seedReport, summary, summaryRow, writePage } from "./report.mjs";
+import { SUMMARY, seedReport, summary, summaryRow } from "./report.mjs";
 
 const options = readOptions();
 // It loads the client, whose tools a mere check of the options does not need.
@@ -54,7 +54,6 @@ try {
 
 const text = summary(rows, options);
 console.log(text);
-if (options.writes) writePage("chaos.md", "launch", text);
 const passed = rows.filter((row) => row[SUMMARY.indexOf("verdict")] === "ok").length;
 say(`${passed} of ${rows.length} seeds passed; the logs are in ${logs}`);
 process.exit(passed === rows.length ? 0 : 1);

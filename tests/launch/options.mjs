@@ -37,7 +37,7 @@ export function readOptions() {
   let given;
   try {
     given = parseArgs({
-      options: Object.fromEntries([...texts, ...typed("boolean", ["short", "only-released", "write", "check"])]),
+      options: Object.fromEntries([...texts, ...typed("boolean", ["short", "only-released", "check"])]),
     }).values;
   } catch (error) {
     refuse(`${error.message}; see --help`);
@@ -50,12 +50,10 @@ export function readOptions() {
   const [, first, last = first] =
     /^(\d{1,9})(?:\.\.(\d{1,9}))?$/.exec(given.seeds ?? given.seed ?? "") ?? refuse("say --seed N, or --seeds A..B");
   if (Number(first) > Number(last)) refuse(`--seeds ${given.seeds}: the first seed is above the last`);
-  if (given.write && (given.short || given["only-released"])) refuse("--write goes with neither --short nor --only-released");
   const options = {
     first: Number(first),
     last: Number(last),
     isShort: !!given.short,
-    writes: !!given.write,
     logs: given.logs,
     players: Math.round(number("scale") * 10_000) * 100,
     seconds: number("seconds"),

@@ -1,4 +1,4 @@
-// The tables of a seed, and the table of all seeds for docs/internals/chaos.md.
+// The tables of a seed, and the table of all seeds.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";

@@ -24,7 +24,7 @@ const IDLE_MS = 5000;
 const PACES = { "one at a time": 1, [`${AT_ONCE} at a time`]: AT_ONCE };
 
 const numbers = { rounds: [5, 1, 100], matches: [32, 1, 512], visits: [30, 1, 1000], think: [0, 0, 1000] };
-const options = readOptions({ numbers, flags: ["statements"] });
+const options = readOptions({ numbers, flags: ["statements"], hasTable: true });
 const { matches } = options;
 const builds = { ...(!options.statements && { released: options.released() }), current: options.binary };
 const games = await buildGames({ ...options, binary: builds.released ?? builds.current });
@@ -116,10 +116,10 @@ const rows = [...figures].map(([row, { limit, released, current }]) => {
   const held = now <= limit * before ? "yes" : "**no**";
   return [row, ...[before, now, now / before].map((value) => value.toFixed(2)), limit ?? "", limit ? held : ""];
 });
-const text = `${table(["", "released", "this build", "ratio", "limit", "held"], rows.sort())}
-
-Size: ${options.rounds} rounds of ${matches} matches and ${options.visits} visits; ${options.think} ms before each move.
+const size = `Size: ${options.rounds} rounds of ${matches} matches and ${options.visits} visits; ${options.think} ms before each move.
 ${machine()}`;
+const text = `${table(["", "released", "this build", "ratio", "limit", "held"], rows.sort())}\n\n${size}`;
 console.log(text);
-if (options.write) writePage("benchmarks.md", "database", text);
+const own = rows.map(([row, , now]) => [row, now]);
+if (options.write) writePage("benchmarks.md", "database", `${table(["", "median"], own)}\n\n${size}`);
 process.exit(text.includes("**no**") ? 1 : 0);

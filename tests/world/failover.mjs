@@ -18,7 +18,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { faultLines, machine, seconds, table, verdict, writePage } from "../launch/report.mjs";
+import { faultLines, machine, seconds, table, verdict } from "../launch/report.mjs";
 import { judge, lostProbes, writingAfterMs } from "./failover/judge.mjs";
 import { lag } from "./failover/lag.mjs";
 import { dumpWithNodesStopped, dumpWithWritesFrozen, hangingStandby, switchover } from "./failover/lossless.mjs";
@@ -87,7 +87,6 @@ for (const name of options.only) {
 
 const text = `${table(HEAD, rows)}\n\n${machine()}`;
 console.log(text);
-if (options.write) writePage("chaos.md", "failover", text);
 const passed = rows.filter((row) => row.at(-1) === "ok").length;
 say(`${passed} passed, ${rows.length - passed} failed; the logs are in ${options.logs}`);
 process.exit(passed === rows.length ? 0 : 1);

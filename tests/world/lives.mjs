@@ -12,7 +12,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { loadClient } from "../launch/client.mjs";
-import { machine, writePage } from "../launch/report.mjs";
+import { machine } from "../launch/report.mjs";
 import { buildDuel } from "./lives/game.mjs";
 import { judge } from "./lives/judge.mjs";
 import { CELLS } from "./lives/plan.mjs";
@@ -44,6 +44,5 @@ for (let seed = options.first; seed <= options.last; seed++) {
 const verdict = `${lives.length.toLocaleString("en")} lives; ${passed} of ${passed + failed} seeds without a violation.`;
 const text = `${meetings(lives)}\n\n${verdict}\n${machine()}`;
 console.log(text);
-if (options.write) writePage("chaos.md", "lives", text);
 say(`${passed} passed, ${failed} failed; the logs are in ${options.logs}`);
 process.exit(failed > 0 ? 1 : 0);

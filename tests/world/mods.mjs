@@ -15,7 +15,7 @@ import { readOptions } from "./rig/options.mjs";
 
 const PARTS = { hostile: beside, thousand: among };
 const numbers = { rounds: [3, 1, 100], seconds: [20, 1, 3600], mods: [1000, 21, 100_000] };
-const options = readOptions({ numbers, parts: Object.keys(PARTS) });
+const options = readOptions({ numbers, parts: Object.keys(PARTS), hasTable: true });
 const modules = await buildModules(options);
 
 const rows = [];

@@ -26,7 +26,7 @@ const COMPRESSIONS = 'rookery_page_compressions_total{outcome="kept"}';
 /** @typedef {Map<string, number>} Series The values of metrics by their names and labels, and `seconds` as the time of the reading. */
 
 const numbers = { rounds: [5, 1, 20], matches: [100, 1, 2000], megabytes: [30, 1, 200] };
-const { binary, logs, rounds, matches, megabytes, write } = readOptions({ numbers });
+const { binary, logs, rounds, matches, megabytes, write } = readOptions({ numbers, hasTable: true });
 const site = new Site(logs);
 const node = await new Node("node-1", { dir: site.dir, logs, binary, settings: UNLIMITED }).start();
 site.onClose(() => node.kill());

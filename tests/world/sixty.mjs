@@ -43,6 +43,7 @@ const numbers = {
 };
 const options = readOptions({
   numbers,
+  hasTable: true,
   check: ({ nodes, first, kill }) =>
     (first <= nodes && 2 * kill < nodes) || refuse("--first is at most --nodes, and --kill less than half"),
 });
@@ -172,11 +173,11 @@ const text = `${table([...head, "nodes' cores", "database's", `busy of ${availab
 
 The killed nodes owned ${orphans} matches, and ${doomed.size} of those had their backup among the killed too.
 Lost: ${tables.losses.length - lost.length} matches with both of their nodes, and ${lost.length} others. Live nodes declared dead: ${new Set(falseDeaths.map(({ node }) => node)).size}.
-Failed joins and sign-ins: ${frequent(tables.refusals.map(({ why }) => why)) || "none"}.
-Warnings: ${frequent(warnings.map(({ text }) => text)) || "none"}.
 
 Size: ${options.nodes} nodes and ${options.players} players; ${options.think} ms before each move.
 ${machine()}`;
-console.log([text, ...faultLines(faults)].join("\n"));
+console.log(text);
+console.log(`Failed joins and sign-ins: ${frequent(tables.refusals.map(({ why }) => why)) || "none"}.`);
+console.log([`Warnings: ${frequent(warnings.map(({ text }) => text)) || "none"}.`, ...faultLines(faults)].join("\n"));
 if (options.write) writePage("benchmarks.md", "sixty", text);
 process.exit(faults.length > 0 ? 1 : 0);

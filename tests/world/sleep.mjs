@@ -25,7 +25,7 @@ const STARTS = 15;
 const QUIET_MS = 30_000;
 
 const numbers = { games: [100_000, 2000, 1_000_000], zones: [10_000, 100, 100_000], seconds: [120, 1, 3600] };
-const options = readOptions({ numbers, parts: SETUPS });
+const options = readOptions({ numbers, parts: SETUPS, hasTable: true });
 const game = await buildModules(options.binary, options.logs);
 
 /** @type {unknown[][]} */

@@ -10,7 +10,7 @@ import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { loadClient } from "../launch/client.mjs";
 import { Random } from "../launch/random.mjs";
-import { machine, table, verdict, writePage } from "../launch/report.mjs";
+import { machine, table, verdict } from "../launch/report.mjs";
 import { sleep } from "../rig/waiting.mjs";
 import { SETUPS } from "./realm/stage.mjs";
 import { readOptions } from "./rig/options.mjs";
@@ -111,7 +111,6 @@ ${outcomes.join("\n")}
 ${machine()}`;
 for (const [at, { setup }] of venues.entries()) for (const fault of faults[at]) console.log(`FAIL ${fault.check}: ${setup}: ${fault.text}`);
 console.log(text);
-if (options.write) writePage("chaos.md", "soak", text);
 const failed = faults.filter(({ length }) => length > 0).length;
 say(`${faults.length - failed} passed, ${failed} failed; the logs are in ${options.logs}`);
 process.exit(failed > 0 ? 1 : 0);

@@ -8,7 +8,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
-import { faultLines, frequent, machine, ms, seconds, table, verdict, writePage } from "../launch/report.mjs";
+import { faultLines, frequent, machine, ms, seconds, table, verdict } from "../launch/report.mjs";
 import { judge } from "./faults/judge.mjs";
 import { playSeed } from "./faults/seed.mjs";
 import { buildGames } from "./rig/games.mjs";
@@ -86,7 +86,6 @@ for (let seed = options.first; seed <= options.last; seed++) {
 
 const text = `${table(HEAD, rows)}\n\n${machine()}`;
 console.log(text);
-if (options.write) writePage("chaos.md", "world", text);
 const passed = rows.filter((row) => row.at(-1) === "ok").length;
 say(`${passed} passed, ${rows.length - passed} failed; the logs are in ${options.logs}`);
 process.exit(passed === rows.length ? 0 : 1);

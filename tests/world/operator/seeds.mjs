@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { loadClient } from "../../launch/client.mjs";
-import { faultLines, machine, table, verdict, writePage } from "../../launch/report.mjs";
+import { faultLines, machine, table, verdict } from "../../launch/report.mjs";
 import { SETUPS } from "../realm/stage.mjs";
 import { command } from "../rig/games.mjs";
 import { readOptions } from "../rig/options.mjs";
@@ -82,7 +82,6 @@ const rows = [
 ];
 const text = `${table(["cases judged", ...options.only], rows)}\n\n${machine()}`;
 console.log(text);
-if (options.write) writePage("chaos.md", "operator", text);
 
 const failed = failing(played).length;
 say(`${played.length - failed} passed, ${failed} failed; the logs are in ${options.logs}`);

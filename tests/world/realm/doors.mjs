@@ -29,7 +29,7 @@ const MORE_MAX_MS = { door: 20, tick: 1 };
 const numbers = { players: [500, ZONES, 1000], seconds: [20, 2, 600] };
 // Unlike the flags of other runs, `--doors` goes with `--write`.
 process.argv = process.argv.filter((word) => word !== "--doors");
-const options = readOptions({ numbers, programs: ["against"], parts: Object.keys(BYTES) });
+const options = readOptions({ numbers, programs: ["against"], parts: Object.keys(BYTES), hasTable: true });
 /** @type {Build[]} */
 const builds = [
   ...(options.against ? [{ name: "the other build", binary: options.against, isConsistent: false }] : []),

@@ -3,7 +3,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { loadClient } from "../../launch/client.mjs";
-import { faultLines, frequent, machine, table, verdict, writePage } from "../../launch/report.mjs";
+import { faultLines, frequent, machine, table, verdict } from "../../launch/report.mjs";
 import { readOptions } from "../rig/options.mjs";
 import { Site, say } from "../rig/site.mjs";
 import { buildRealm } from "./game.mjs";
@@ -72,7 +72,6 @@ const text = `${table(["setup", "seeds", ...DONE, "doubled", "lost", "seeds with
 Size: ${options.bots} bots, and at least ${options.faults} faults of nodes or the database in each seed.
 ${machine()}`;
 console.log(text);
-if (options.write) writePage("chaos.md", "realm", text);
 
 /** @type {(setup: string) => boolean} */
 const hasDoubled = (setup) => played.some((one) => one.setup === setup && count(one.faults, "doubled") > 0);

@@ -21,14 +21,15 @@ function readSeeds(text = "") {
 }
 
 /**
- * `numbers` has the default and the range of each. `parts` are the names that `--only` takes. Each of the `flags`, `folders` and `files`
- * makes a run unfit for the page. `programs` name other binaries. `check` may refuse a combination. With `--check` it only refuses wrong
- * options, before anything is built.
+ * `numbers` has the default and the range of each. `parts` are the names that `--only` takes. A program that `hasTable` in a page takes
+ * `--write`, unless one of its `flags`, `folders`, `files` or `programs` is given. `programs` name other binaries. `check` may refuse a
+ * combination. With `--check` it only refuses wrong options, before anything is built.
  */
-export function readOptions({ numbers = {}, flags = [], folders = [], programs = [], files = [], parts, isSeeded, check }) {
+export function readOptions({ numbers = {}, flags = [], folders = [], programs = [], files = [], parts, isSeeded, hasTable, check }) {
   const typed = (type, names) => names.map((name) => [name, { type }]);
   const texts = ["binary", "released", "logs", ...Object.keys(numbers), ...(parts ? ["only"] : []), ...(isSeeded ? ["seed", "seeds"] : [])];
-  const known = [...typed("string", [...texts, ...folders, ...programs, ...files]), ...typed("boolean", ["write", "check", ...flags])];
+  const switches = ["check", ...(hasTable ? ["write"] : []), ...flags];
+  const known = [...typed("string", [...texts, ...folders, ...programs, ...files]), ...typed("boolean", switches)];
   let given;
   try {
     given = parseArgs({ options: Object.fromEntries(known) }).values;
@@ -51,7 +52,9 @@ export function readOptions({ numbers = {}, flags = [], folders = [], programs =
     options[name] = isFile ? resolve(given[name]) : refuse(`--${name}: ${given[name]} is no file`);
   }
   if (options.only?.some((part) => !parts.includes(part))) refuse(`--only takes ${parts.join(", ")}`);
-  for (const name of ["only", ...flags, ...folders, ...files]) if (given.write && given[name]) refuse(`--write does not go with --${name}`);
+  for (const name of ["only", ...flags, ...folders, ...files, ...programs]) {
+    if (given.write && given[name]) refuse(`--write does not go with --${name}`);
+  }
   check?.(options);
   if (given.check) process.exit();
 
