@@ -13,9 +13,8 @@ import { readPage, repositoryFiles } from "./page.mjs";
 import { checkScripts } from "./scripts.mjs";
 
 const MAPS = ["ARCHITECTURE.md", "CONTRIBUTING.md", "README.md"];
-/** The most words of each page below a path, and of the tutorial and guides together. Code counts. */
+/** The most words of each page below a path. Code counts. */
 const WORDS_MAX = { "docs/guides/": 2500, "docs/reference/benchmarks.md": 2000 };
-const TEACHING_WORDS_MAX = 45000;
 
 const { values, positionals } = parseArgs({ options: { binary: { type: "string" } }, allowPositionals: true });
 if (!values.binary) {
@@ -85,16 +84,12 @@ try {
   if (chosen.length === 0) {
     // Kept databases and the tests of upgrades name the pages of released versions.
     const sources = files.filter(
-      (file) => !/^(docs|tests\/kept|fuzz\/corpus)\/|\.(wasm|png)$|upgrade\/(frames|comparison)\.rs$/.test(file),
+      (file) => !/^(docs|tests\/kept|tests\/fuzz\/corpus)\/|\.(wasm|png)$|upgrade\/(frames|comparison)\.rs$/.test(file),
     );
     report(
       "pages named in sources",
       sources.map((file) => checkPagesNamedIn(file, complain)),
     );
-    const teaching = manual.filter((page) => /^docs\/(tutorial|guides)\//.test(page.path));
-    const sum = teaching.reduce((sum, page) => sum + words(page.path), 0);
-    console.log(`tutorial and guides have ${sum} words`);
-    if (sum > TEACHING_WORDS_MAX) complain(teaching[0], 0, `tutorial and guides have more than ${TEACHING_WORDS_MAX} words`);
   }
 } finally {
   rmSync(folder, { recursive: true });

@@ -12,10 +12,10 @@ const read = (file) => readFileSync(file, "utf8");
 /** @returns {Map<string, Command>} */
 function readCommands() {
   const commands = new Map([["rookery", { flags: new Set(["--version"]), takesArguments: false }]]);
-  for (const section of read("docs/reference/commands.md")
-    .split(/^#+ (?=rookery )/m)
-    .slice(1)) {
-    const cells = [...section.matchAll(/^\| `([^`]*)`/gm)].map(([, cell]) => cell);
+  const [head, ...sections] = read("docs/reference/commands.md").split(/^#+ (?=rookery )/m);
+  for (const section of sections) {
+    const rows = section.includes("(#shared-options)") ? head + section : section;
+    const cells = [...rows.matchAll(/^\| `([^`]*)`/gm)].map(([, cell]) => cell);
     commands.set(section.slice(0, section.indexOf("\n")), {
       flags: new Set(cells.flatMap((cell) => cell.match(/--[\w-]+/g) ?? [])),
       takesArguments: cells.some((cell) => !cell.startsWith("-")),
@@ -51,7 +51,7 @@ export class Names {
       .map(([, route]) => route.split("/"))
       // These are a client's templates and a router's catch-all, which would fit any typing error.
       .filter((route) => !/\{\}|^\/v1\/\{|auth\/\{/.test(route.join("/")));
-    this.#members = new Set(all(/^(typescript\/sdk|clients\/typescript\/src|clients\/rust\/src|wasm-sdk\/src)\//).match(/\w+/g));
+    this.#members = new Set(all(/^(wasm-sdk\/typescript\/sdk|clients\/typescript\/src|clients\/rust\/src|wasm-sdk\/src)\//).match(/\w+/g));
   }
 
   /** Returns how many lines and spans it has read. @param {import("./page.mjs").Page} page @param {import("./page.mjs").Complain} complain */

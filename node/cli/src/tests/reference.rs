@@ -9,7 +9,13 @@ const HEAD: &str = "\
 
 Every command of `rookery`, generated from its `--help`. Results go to standard output, errors to standard error. The exit code is 0 for
 success, 64 for wrong usage or configuration, 65 for a replay that diverges, 74 for a [stop that loses matches](parking.md#exit-codes), and 1 for other errors.
+
+## Shared options
+
+The commands that ask a running node take these options.
 ";
+
+const TABLE: &str = "| argument | default | what it does |\n| --- | --- | --- |\n";
 
 /// Text for a cell of a table: one line, in which `|` and `<` are not Markdown.
 fn cell(text: &str) -> String {
@@ -42,8 +48,18 @@ fn row(argument: &clap::Arg) -> String {
     format!("| {} | {default} | {} |\n", cell(&format!("`{argument}`")), cell(&help))
 }
 
+/// The rows of `OpsOptions`, which the page has only once.
+fn shared_rows() -> String {
+    let all = commands();
+    let (_, status) = all.iter().find(|(path, _)| path == "rookery status").unwrap();
+    let is_shared =
+        |argument: &&clap::Arg| matches!(argument.get_id().as_str(), "ops" | "token" | "token_file" | "json");
+    status.get_arguments().filter(is_shared).map(row).collect()
+}
+
 fn page() -> String {
-    let mut page = HEAD.to_owned();
+    let shared = shared_rows();
+    let mut page = format!("{HEAD}\n{TABLE}{shared}");
     for (path, mut command) in commands().into_iter().skip(1) {
         let level = "#".repeat(path.split(' ').count());
         let about = command.get_long_about().or(command.get_about()).unwrap().to_string();
@@ -56,12 +72,12 @@ fn page() -> String {
         .unwrap();
         let shown = |argument: &&clap::Arg| argument.get_id() != "help" && !argument.is_hide_set();
         let rows: String = command.get_arguments().filter(shown).map(row).collect();
-        if !rows.is_empty() {
-            write!(
-                page,
-                "\n| argument | default | what it does |\n| --- | --- | --- |\n{rows}"
-            )
-            .unwrap();
+        let own = rows.replace(&shared, "");
+        if !own.is_empty() {
+            write!(page, "\n{TABLE}{own}").unwrap();
+        }
+        if own != rows {
+            page += "\nIt takes the [shared options](#shared-options).\n";
         }
         let after = command.get_after_help().unwrap().to_string();
         writeln!(page, "\n```text\n{}\n```", after.trim_end()).unwrap();
