@@ -23,7 +23,7 @@ export const PLAYS = {
 };
 
 const GOAL = 10;
-/** Compiling takes seconds, so only the last chapter publishes a compiled module. */
+/** Compiling takes seconds, so only the last chapter deploys a compiled module. */
 const INTERPRETED = "--no-compile";
 
 /** @param {Reader} reader */
@@ -158,9 +158,8 @@ async function upgradeLive(reader) {
   await reader.picture();
 
   await reader.stop();
-  await reader.type("rookery build", INTERPRETED);
   await reader.startNode();
-  await reader.type("rookery module publish", INTERPRETED);
+  await reader.type("rookery deploy", INTERPRETED);
   await upgradeOnNode(reader, await reader.visit("Rook"), await reader.visit("Wren"));
 }
 
@@ -172,10 +171,10 @@ async function upgradeLive(reader) {
 async function upgradeOnNode(reader, rook, wren) {
   await rook.collects(1);
   reader.edit("Upgrade on a real server");
-  await reader.type("rookery module publish", INTERPRETED);
+  await reader.type("rookery deploy", INTERPRETED);
   const before = await settled(rook, wren);
-  expect(before.gems.length === 8, `publishing alone has changed the match: ${JSON.stringify(before)}`);
-  await reader.type("rookery match upgrade", "--wait 100ms");
+  expect(before.gems.length === 8, `a deploy alone has changed the match: ${JSON.stringify(before)}`);
+  await reader.type("rookery deploy --upgrade", INTERPRETED);
   await rook.sees("twelve gems in the same match", (field) => field.gems.length === 12 && continues(before, field));
   await reader.picture(rook.frame.locator("canvas"), "game");
 }

@@ -90,7 +90,7 @@ export class Reader {
    * @param {string} [options] Further ones, which save time.
    */
   type(start, options = "") {
-    const ops = /^rookery (build|test)/.test(start) ? "" : `--ops http://${this.ops}`;
+    const ops = start === "rookery test" ? "" : `--ops http://${this.ops}`;
     return this.#shop.run(`cd ${this.#folder} && ${this.#nextCommand(start)} ${ops} ${options}`);
   }
 
