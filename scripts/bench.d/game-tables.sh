@@ -55,14 +55,17 @@ game_bots() {
     echo
 }
 
-# The script's CPU time in the games of tests/guests, beside the faster Colyseus and the other build.
+# The script's CPU time in the games of tests/guests, beside the faster Colyseus and the other build. Where a later table
+# has the figures, this one has only their ratios.
 game_costs() {
-    local contenders=() columns text name limit
+    local contenders=() columns text name limit unit
     while IFS='|' read -r text name limit; do
         [[ -f $scratch/script.$name.1 ]] || continue
         [[ -n $limit || -n $only ]] || continue
         ((${#contenders[@]})) || script_head 'CPU a tick of a room' "$name"
-        row "$text" "$name" tick_us µs ${limit:+"$limit"} before:cost
+        unit=µs
+        if [[ $name == paced || $name == rooms ]] && [[ -z $against ]] && takes_part colyseus; then unit=ratios; fi
+        row "$text" "$name" tick_us "$unit" ${limit:+"$limit"} before:cost
     done <<'END'
 the reference game|paced|colyseus-bun:0.85
 the reference game, unpaced|rooms|colyseus-bun:1

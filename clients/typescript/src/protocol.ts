@@ -109,7 +109,7 @@ export interface Refusal {
   message: string;
   /** More for programs; which keys there are depends on the code. */
   details: Record<string, unknown>;
-  /** Whether the cause is temporary: the same request may succeed later, after `details.retry_ms` if present. Nodes of earlier versions do not send it. */
+  /** Whether the cause is temporary: the same request may succeed later, after `details.retry_ms` if present. */
   retry?: boolean;
 }
 
@@ -461,7 +461,7 @@ export interface Requests {
     name?: string;
     /** Whether the node draws a room code for the match: 8 letters and digits, by which it can be joined while it lives. The match is then private, and cannot have a `name`. Default: `false`. */
     code?: boolean;
-    /** A password of at most 256 bytes, which every new seat needs, also the creator's. Send it only to a node whose `session.opened` has a `revision`: others ignore it. Default: none, which an empty text also means. */
+    /** A password of at most 256 bytes, which every new seat needs, also the creator's. Default: none, which an empty text also means. */
     password?: string;
   };
   /** Joins the module's open match with the most connected players, or creates one. Concurrent requests, on any nodes, never create a match while another has a free seat. Only matches of the version that a new one would have count. Refused with `module.not_found`, `module.unsigned`, `module.invalid`, `forbidden`, `match.too_many`, `match.refused`, `match.input_failed`. */
@@ -489,7 +489,7 @@ export interface Requests {
     limit?: number;
     /** The `cursor` of the previous page. Default: the first match. */
     cursor?: string;
-    /** Whether an answer that is up to 2 s old will do. The node then asks the others once for all who send the same query. Set it when polling. Nodes of earlier versions ignore it. Default: `false`. */
+    /** Whether an answer that is up to 2 s old will do. The node then asks the others once for all who send the same query. Set it when polling. Default: `false`. */
     shared?: boolean;
   };
   /** Lists the matches in which the player has a seat, on any device, the newest first and without zones. It wakes none of them. Refused with `unavailable`. */
@@ -985,11 +985,11 @@ export interface Answers {
     grace_ms: number;
     /** A socket that sends nothing and answers no ping for twice this long is closed. */
     heartbeat_ms: number;
-    /** The largest frame that the node takes, in bytes (`limits.frame`). A larger one closes the socket with 1009. Nodes of earlier versions do not send it. */
+    /** The largest frame that the node takes, in bytes (`limits.frame`). A larger one closes the socket with 1009. */
     frame_max?: number;
-    /** The node's time, in Unix milliseconds, as in `session.pong`. Nodes of earlier versions do not send it. */
+    /** The node's time, in Unix milliseconds, as in `session.pong`. */
     now?: number;
-    /** 1 from a node that knows `password`, `match.abort`, `player.current`, and `resume` in `match.quick` and `queue.join`. Nodes of earlier versions do not send it. */
+    /** Always 1. A client need not read it. */
     revision?: number;
     /** The answer to `datagrams`, if the node has `listen.datagrams`. */
     datagrams?: DatagramOffer;
@@ -1007,7 +1007,7 @@ export interface Answers {
   "match.created": {
     /** The new match's id. */
     match: string;
-    /** The room code, if the request asked for one. Nodes of earlier versions do not send it. */
+    /** The room code, if the request asked for one. */
     code?: string;
   };
   /** Answer to `match.list`. One page of matches. */
@@ -1044,7 +1044,7 @@ export interface Answers {
     codec: "json" | "binary";
     /** The tick rate, in calls a second; 0 for a match that does not tick. */
     tick_hz: number;
-    /** `true` if the player had this seat already. The match logic's `join` was then not called, and the request's `ctx` and `role` were not used: leave first, or send an input, to change them. Absent for a new seat, and when the match runs on a node of an earlier version. */
+    /** `true` if the player had this seat already. The match logic's `join` was then not called, and the request's `ctx` and `role` were not used: leave first, or send an input, to change them. Absent for a new seat. */
     rejoined?: boolean;
     /** `true` if the module has synced state; absent otherwise. */
     synced?: boolean;
@@ -1409,7 +1409,7 @@ export interface Pushes {
     seq: number;
     /** The seat's last applied input: continue with the next number. After a restore it may be lower than an acknowledged one, because everything after the last save is lost. */
     n: number;
-    /** The current players. Absent when the match runs on a node of an earlier version. */
+    /** The current players. Absent if there are none. */
     players?: PlayerInfo[];
   };
   /** Push. The match transferred the player to another match or zone, and the session followed. The old match sends nothing more. `to` and the following fields describe the new seat, as in `match.joined`; published values and messages for that seat follow. If the target refused the player, was full or had ended, `to` is the old match, with a new seat. The input that caused the transfer is applied and answered normally. Later inputs to the old match are dropped: with `id` they are refused with `match.not_joined`, without it there is no answer. The new seat's inputs are numbered from 1. Joining the old match again is `unavailable` until the transfer is decided. A disconnected player is moved too, and has the new match's grace period to return. If the old match is lost with its node, `match.lost` may arrive for it first. A player whose transfer is refused is moved to a new seat in the same match, after an `error` without `id` that has the code `match.refused`, and `match` and `reason` in its details. */

@@ -140,8 +140,7 @@ pub struct MatchJoined {
     /// The tick rate, in calls a second; 0 for a match that does not tick.
     pub tick_hz: u32,
     /// `true` if the player had this seat already. The match logic's `join` was then not called, and the request's `ctx` and `role` were
-    /// not used: leave first, or send an input, to change them. Absent for a new seat, and when the match runs on a node of an earlier
-    /// version.
+    /// not used: leave first, or send an input, to change them. Absent for a new seat.
     pub rejoined: bool,
     /// `true` if the module has [synced state](#synced-state); absent otherwise.
     pub synced: bool,

@@ -52,13 +52,11 @@ pub enum ServerMessage {
         grace_ms: u64,
         /// A socket that sends nothing and answers no ping for twice this long is closed.
         heartbeat_ms: u64,
-        /// The largest frame that the node takes, in bytes (`limits.frame`). A larger one closes the socket with 1009. Nodes of earlier
-        /// versions do not send it.
+        /// The largest frame that the node takes, in bytes (`limits.frame`). A larger one closes the socket with 1009.
         frame_max: Option<u64>,
-        /// The node's time, in Unix milliseconds, as in `session.pong`. Nodes of earlier versions do not send it.
+        /// The node's time, in Unix milliseconds, as in `session.pong`.
         now: Option<u64>,
-        /// 1 from a node that knows `password`, `match.abort`, `player.current`, and `resume` in `match.quick` and `queue.join`. Nodes of
-        /// earlier versions do not send it.
+        /// Always 1. A client need not read it.
         revision: Option<u64>,
         /// The answer to `datagrams`, if the node has `listen.datagrams`.
         datagrams: Option<Box<DatagramOffer>>,
@@ -90,7 +88,7 @@ pub enum ServerMessage {
     MatchCreated {
         /// The new match's id.
         target: MatchId,
-        /// The room code, if the request asked for one. Nodes of earlier versions do not send it.
+        /// The room code, if the request asked for one.
         code: Option<String>,
     },
     /// One page of matches.
@@ -211,7 +209,7 @@ pub enum ServerMessage {
         /// The seat's last applied input: continue with the next number. After a restore it may be lower than an
         /// acknowledged one, because everything after the last save is lost.
         n: u64,
-        /// The current players. Absent when the match runs on a node of an earlier version.
+        /// The current players. Absent if there are none.
         players: Vec<PlayerInfo>,
     },
     /// The match transferred the player to another match or zone, and the session followed. The old match sends nothing

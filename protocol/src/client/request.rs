@@ -64,8 +64,8 @@ pub enum Request {
         /// Whether the node draws a room code for the match: 8 letters and digits, by which it can be joined while it lives. The match
         /// is then private, and cannot have a `name`. Default: `false`.
         code: bool,
-        /// A [password](matchmaking.md#passwords) of at most 256 bytes, which every new seat needs, also the creator's. Send it only to a
-        /// node whose `session.opened` has a `revision`: others ignore it. Default: none, which an empty text also means.
+        /// A [password](matchmaking.md#passwords) of at most 256 bytes, which every new seat needs, also the creator's.
+        /// Default: none, which an empty text also means.
         password: Option<String>,
     },
     /// Joins the module's open match with the most connected players, or creates one. Concurrent requests, on any
@@ -103,7 +103,7 @@ pub enum Request {
         /// The `cursor` of the previous page. Default: the first match.
         cursor: Option<String>,
         /// Whether an answer that is up to 2 s old will do. The node then asks the others once for all who send the same query. Set it
-        /// when polling. Nodes of earlier versions ignore it. Default: `false`.
+        /// when polling. Default: `false`.
         shared: bool,
     },
     /// Lists the matches in which the player has a seat, on any device, the newest first and without zones. It wakes none of them.

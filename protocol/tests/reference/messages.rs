@@ -58,8 +58,8 @@ const NOT_FOR_CLIENTS: [(&str, &str); 2] = [("ListedMatch", "connected"), ("matc
 /// Structs that are written as an object where they are a field by themselves.
 const NESTED: [&str; 2] = ["Relation", "Group"];
 
-const RETRY: &str = "Whether the cause is temporary: the same request may succeed later, after `details.retry_ms` if present. Nodes of \
-    earlier versions do not send it.";
+const RETRY: &str =
+    "Whether the cause is temporary: the same request may succeed later, after `details.retry_ms` if present.";
 
 /// Variants whose `type` is not made of their names.
 fn kind_of(declared_in: &str, family: &str, variant: &str) -> String {
