@@ -67,33 +67,22 @@ pub enum BackupChoice {
 /// What an owner needs of its node. No method may block, and any message or request may be lost.
 pub trait PrimaryIo {
     fn send(&self, to: &NodeLife, message: Replication);
-    fn send_snapshot(&self, to: &NodeLife, match_id: MatchId, epoch: u64, at: u64, room: CapturedRoom);
 
-    /// Like [`PrimaryIo::send_snapshot`], but it may leave out the pages that the node is `known` to have.
-    fn send_next_snapshot(&self, to: &NodeLife, place: (MatchId, u64, u64), room: CapturedRoom, _known: KnownPages) {
-        let (match_id, epoch, at) = place;
-        self.send_snapshot(to, match_id, epoch, at, room);
-    }
+    /// Sends a snapshot for a match, an epoch and a position in its journal. It may leave out the pages that the node is `known` to have.
+    fn send_snapshot(&self, to: &NodeLife, place: (MatchId, u64, u64), room: CapturedRoom, known: KnownPages);
 
     /// Reads the match's row, after this swap. The row comes back as an input.
     fn ask_row(&self, match_id: MatchId, swap: Option<Swap<NodeLife>>);
-    fn find_backup(&self, except: Option<&NodeLife>) -> BackupChoice;
 
-    /// Like [`PrimaryIo::find_backup`], preferring nodes that have compiled this module. `bytes` is the match's memory, or 0 for
+    /// Chooses a backup, and prefers nodes that have compiled this module. `bytes` is the match's memory, or 0 for
     /// a match that has had no backup yet.
-    fn find_backup_for(&self, _module: Digest, _bytes: u64, except: Option<&NodeLife>) -> BackupChoice {
-        self.find_backup(except)
-    }
+    fn find_backup(&self, module: Digest, bytes: u64, except: Option<&NodeLife>) -> BackupChoice;
 
     /// Keeps the room as a copy for its next owner, under that one's epoch. Returns whether it does.
-    fn keep_copy(&self, _next: &NodeLife, _match_id: MatchId, _epoch: u64, _room: CapturedRoom) -> bool {
-        false
-    }
+    fn keep_copy(&self, next: &NodeLife, match_id: MatchId, epoch: u64, room: CapturedRoom) -> bool;
 
     /// Whether the database answers and takes writes.
-    fn is_store_up(&self) -> bool {
-        true
-    }
+    fn is_store_up(&self) -> bool;
 }
 
 /// The circumstances of a pass.
@@ -436,7 +425,7 @@ impl Primary {
                         let last = self.last_snapshot.take().filter(|_| is_refresh);
                         let (last, known) = LastSnapshot::follow(last, &to, at);
                         self.last_snapshot = Some(last);
-                        io.send_next_snapshot(&to, (match_id, epoch, at), captured, known);
+                        io.send_snapshot(&to, (match_id, epoch, at), captured, known);
                     }
                     self.refresh =
                         RefreshSchedule::after(moment.now_ms, room.game().base_bytes(), room.game().memory_bytes());
@@ -469,7 +458,7 @@ impl Primary {
                     let image = room.game().history().and_then(|history| history.image());
                     let image = image.filter(|_| bytes > rookery_runtime::wasm::Limits::default().memory_bytes);
                     let bytes = image.map_or(bytes, |image| image.resident_bytes());
-                    found = Some(io.find_backup_for(room.game().part().start().digest, bytes, except.as_ref()));
+                    found = Some(io.find_backup(room.game().part().start().digest, bytes, except.as_ref()));
                 }
                 Effect::Stayed => self.moving = None,
                 Effect::Stop => self.is_stopped = true,

@@ -449,11 +449,7 @@ impl PrimaryIo for Replicator {
         self.send_small(to, bytes);
     }
 
-    fn send_snapshot(&self, to: &NodeLife, match_id: MatchId, epoch: u64, at: u64, room: CapturedRoom) {
-        self.send_next_snapshot(to, (match_id, epoch, at), room, KnownPages::default());
-    }
-
-    fn send_next_snapshot(&self, to: &NodeLife, place: (MatchId, u64, u64), room: CapturedRoom, known: KnownPages) {
+    fn send_snapshot(&self, to: &NodeLife, place: (MatchId, u64, u64), room: CapturedRoom, known: KnownPages) {
         let (match_id, epoch, at) = place;
         self.transfers.send(to, room.bytes(), move || {
             let mut pages = Vec::new();
@@ -476,11 +472,7 @@ impl PrimaryIo for Replicator {
         }
     }
 
-    fn find_backup(&self, except: Option<&NodeLife>) -> BackupChoice {
-        self.choose_backup(None, 0, except)
-    }
-
-    fn find_backup_for(&self, module: Digest, bytes: u64, except: Option<&NodeLife>) -> BackupChoice {
+    fn find_backup(&self, module: Digest, bytes: u64, except: Option<&NodeLife>) -> BackupChoice {
         self.choose_backup(Some(module), bytes, except)
     }
 

@@ -19,7 +19,7 @@ use rookery_store::Save;
 use rookery_test_guest::Guest;
 
 use super::*;
-use crate::primary::{BackupChoice, PrimaryIo};
+use crate::primary::{BackupChoice, KnownPages, PrimaryIo};
 use crate::room::tests::terms;
 use crate::room::{CapturedRoom, MatchEnd, RoomConfig};
 
@@ -53,10 +53,18 @@ impl Recorder {
 
 impl PrimaryIo for Recorder {
     fn send(&self, _: &NodeLife, _: Replication) {}
-    fn send_snapshot(&self, _: &NodeLife, _: MatchId, _: u64, _: u64, _: CapturedRoom) {}
+    fn send_snapshot(&self, _: &NodeLife, _: (MatchId, u64, u64), _: CapturedRoom, _: KnownPages) {}
     fn ask_row(&self, _: MatchId, _: Option<Swap<NodeLife>>) {}
-    fn find_backup(&self, _: Option<&NodeLife>) -> BackupChoice {
+    fn find_backup(&self, _: rookery_protocol::Digest, _: u64, _: Option<&NodeLife>) -> BackupChoice {
         BackupChoice::Nobody
+    }
+
+    fn keep_copy(&self, _: &NodeLife, _: MatchId, _: u64, _: CapturedRoom) -> bool {
+        false
+    }
+
+    fn is_store_up(&self) -> bool {
+        true
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::cell::RefCell;
 
-use rookery_executor::primary::{BackupChoice, OwnerInput, Pass, Primary, PrimaryIo};
+use rookery_executor::primary::{BackupChoice, KnownPages, OwnerInput, Pass, Primary, PrimaryIo};
 use rookery_executor::room::{BackupRule, CapturedRoom, Rebuilt, RoomConfig};
 use rookery_ownership::backup::{self, Backup};
 use rookery_ownership::lease::Moment;
@@ -46,7 +46,7 @@ impl PrimaryIo for Sent {
         self.messages.borrow_mut().push_back(ToBackup { epoch, body });
     }
 
-    fn send_snapshot(&self, _: &NodeLife, _: MatchId, epoch: u64, at: u64, room: CapturedRoom) {
+    fn send_snapshot(&self, _: &NodeLife, (_, epoch, at): (MatchId, u64, u64), room: CapturedRoom, _: KnownPages) {
         let body = Body::Image {
             at,
             image: room.encode(),
@@ -58,8 +58,16 @@ impl PrimaryIo for Sent {
         self.swaps.borrow_mut().extend(swap);
     }
 
-    fn find_backup(&self, except: Option<&NodeLife>) -> BackupChoice {
+    fn find_backup(&self, _: rookery_protocol::Digest, _: u64, except: Option<&NodeLife>) -> BackupChoice {
         except.map_or(BackupChoice::Node(self.other.clone()), |_| BackupChoice::Nobody)
+    }
+
+    fn keep_copy(&self, _: &NodeLife, _: MatchId, _: u64, _: CapturedRoom) -> bool {
+        false
+    }
+
+    fn is_store_up(&self) -> bool {
+        true
     }
 }
 

@@ -9,7 +9,7 @@ use rookery_ownership::row::{Row, Swap};
 use rookery_protocol::peer::replication::{Replication, ReplicationBody};
 
 use super::*;
-use crate::primary::{BackupChoice, OwnerInput, Pass, Primary, PrimaryIo};
+use crate::primary::{BackupChoice, KnownPages, OwnerInput, Pass, Primary, PrimaryIo};
 
 /// The last place that was sent to the backup, and the swap that was asked for.
 #[derive(Default)]
@@ -21,14 +21,22 @@ impl PrimaryIo for Asked {
             self.0.borrow_mut().0 = up_to;
         }
     }
-    fn send_snapshot(&self, _: &NodeLife, _: MatchId, _: u64, at: u64, _: CapturedRoom) {
+    fn send_snapshot(&self, _: &NodeLife, (_, _, at): (MatchId, u64, u64), _: CapturedRoom, _: KnownPages) {
         self.0.borrow_mut().0 = at;
     }
     fn ask_row(&self, _: MatchId, swap: Option<Swap<NodeLife>>) {
         self.0.borrow_mut().1 = swap;
     }
-    fn find_backup(&self, _: Option<&NodeLife>) -> BackupChoice {
+    fn find_backup(&self, _: rookery_protocol::Digest, _: u64, _: Option<&NodeLife>) -> BackupChoice {
         BackupChoice::Node(life("backup"))
+    }
+
+    fn keep_copy(&self, _: &NodeLife, _: MatchId, _: u64, _: CapturedRoom) -> bool {
+        false
+    }
+
+    fn is_store_up(&self) -> bool {
+        true
     }
 }
 
