@@ -40,7 +40,9 @@ use rookery_releases::Deployer;
 use rookery_runtime::wasm::Manifest;
 use rookery_services::content::Item;
 use rookery_services::dispatch::Services;
+use rookery_services::matchmaker::view::QueuesView;
 use rookery_services::social::Social;
+use rookery_services::worlds::view::WorldsView;
 use rookery_session::hub::Hub;
 use rookery_store::{ContentWrite, MatchRow, RecordQuery, RecordRow};
 
@@ -56,8 +58,7 @@ use crate::ops::state::{StateRequest, StateView};
 use crate::ops::view::{
     ClusterView, ContentCollection, ContentEntry, ContentPage, ContentPageRequest, ContentSummary, DrainOrdered,
     DrainRequest, KickRequest, LocalView, MatchPage, MatchView, ModuleView, ModulesView, MoveRequest, Moved, NodeView,
-    PageRequest, Published, QueuesView, Rebalanced, RecordPage, RecordRequest, RecordView, UpgradeRequest, Upgraded,
-    WorldsView,
+    PageRequest, Published, Rebalanced, RecordPage, RecordRequest, RecordView, UpgradeRequest, Upgraded,
 };
 use crate::ops::view::{CreateMatchRequest, CreatedMatch, DifferingView, RollbackRequest, RolledBack, SignalRequest};
 use crate::ops::view::{SleepRequest, UpgradeSleepingRequest, UpgradingSleeping};

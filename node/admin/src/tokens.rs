@@ -11,7 +11,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use ring::digest;
 use rookery_boxed::boxed;
 use rookery_mods::Mods;
-pub use rookery_mods::TOKEN_PREFIX;
+use rookery_mods::TOKEN_PREFIX;
 use rookery_store::{OPERATORS_MAX, OperatorRow, Store, StoreError, Watched};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};

@@ -13,7 +13,6 @@ use rookery_cluster::context::NodeContext;
 use rookery_config::Quota;
 use rookery_mods::Denied;
 use rookery_rules::requests::{self, COUNTERS_MAX, Read, json_of};
-pub use rookery_rules::requests::{Way, answer_json};
 use rookery_store::{Rejection, Scan, Seen, Store, StoreError, ValueKey, ValueRow, op};
 
 use self::gather::Gather;

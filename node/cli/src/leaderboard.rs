@@ -3,7 +3,8 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use rookery_admin::ops::leaderboards::{BoardSummary, BoardsView, Removed};
+use rookery_admin::ops::leaderboards::BoardsView;
+use rookery_backend::leaderboards::{BoardSummary, Removed};
 use rookery_protocol::client::{LeaderboardEntry, LeaderboardPage};
 use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};

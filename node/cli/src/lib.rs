@@ -52,7 +52,6 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use rookery_base::log::LevelError;
-pub use rookery_component::build;
 use rookery_config::Faults;
 use rookery_hosting::modules::child;
 use rookery_tools::operator;

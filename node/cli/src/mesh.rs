@@ -4,12 +4,12 @@ use std::process::ExitCode;
 
 use clap::Args;
 use rookery_admin::ops::view::{
-    ClusterView, DifferingView, JoinPeerRequest, LocalView, NodeView, QueueView, QueuesView, RefusedView, SilentView,
-    SourceView,
+    ClusterView, DifferingView, JoinPeerRequest, LocalView, NodeView, RefusedView, SilentView, SourceView,
 };
 use rookery_cluster::clocks::APART_MS;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::AffectedMatches;
+use rookery_services::matchmaker::view::{QueueView, QueuesView};
 use rookery_tools::console::say;
 use rookery_tools::operator::{OpsError, OpsOptions, pretty};
 use serde_json::{Value, json};

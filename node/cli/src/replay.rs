@@ -9,12 +9,12 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use clap::Args;
+use rookery_protocol::output::Output;
 use serde_json::{Value, json};
 
 use rookery_admin::timeline::shown::{effect_view, output_view};
 use rookery_hosting::recordings::whole::RecordingFile;
 use rookery_runtime::matches::machine::{Applied, Diverged};
-use rookery_runtime::matches::output::Output;
 use rookery_runtime::matches::recording::{Playback, UnplayableError};
 use rookery_runtime::wasm::Module;
 

@@ -98,7 +98,7 @@ pub struct Sighting {
 }
 
 /// The directory's figures for metrics.
-pub use rookery_gossip::DirectoryStats;
+use rookery_gossip::DirectoryStats;
 
 fn match_key(match_id: MatchId) -> Key {
     Key::new(MATCHES, &match_id.to_u128().to_be_bytes())

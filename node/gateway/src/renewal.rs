@@ -6,13 +6,14 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use prometheus::IntGauge;
+use rookery_config::key_pair::TlsError;
 use rookery_config::text::pem;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::{info, warn};
 
-use super::tls::{CertificateResolver, Pair, TlsError};
+use super::tls::{CertificateResolver, Pair};
 
 /// Both files are small, so they are read each time. That notices every way to replace them: overwritten, renamed, or
 /// behind a symbolic link as in Kubernetes. The mesh reads its own files as often.

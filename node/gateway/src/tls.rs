@@ -8,7 +8,7 @@ use rustls::ServerConfig;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
-pub use rookery_config::key_pair::TlsError;
+use rookery_config::key_pair::TlsError;
 
 /// A certificate and its key, which are known to match.
 #[derive(Debug, Clone)]

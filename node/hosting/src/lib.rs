@@ -4,6 +4,7 @@
 //! It knows no sessions: they call it.
 
 mod audit;
+pub mod capacity;
 pub mod commits;
 pub mod create;
 pub mod declared;
@@ -20,7 +21,6 @@ pub mod mods;
 pub mod modules;
 pub mod moving;
 pub mod overdue_ends;
-pub mod owner;
 pub mod parking;
 mod promotion;
 pub mod recordings;

@@ -7,8 +7,8 @@
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
+use crate::capacity::Capacity;
 use crate::logs::Logs;
-use crate::owner::capacity::Capacity;
 use parking_lot::Mutex;
 use rookery_base::wire::Wire;
 use rookery_cluster::channels::DOWN;

@@ -33,7 +33,7 @@ use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, peer};
 
 pub use self::copies::Promotion;
 pub use self::image::CopyImage;
-use crate::owner::capacity::Capacity;
+use crate::capacity::Capacity;
 use rookery_base::clock::boot_ms;
 use rookery_cluster::channels::REPLICATION;
 use rookery_cluster::context::NodeContext;

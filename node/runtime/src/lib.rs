@@ -24,5 +24,3 @@ pub mod fuzzing;
 pub mod matches;
 pub mod prefetch;
 pub mod wasm;
-
-pub use rookery_component as component;

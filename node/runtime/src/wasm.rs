@@ -40,5 +40,4 @@ pub use image::{Image, ImageError};
 pub use limits::Limits;
 pub use manifest::{Durability, Manifest};
 pub use module::{Module, ModuleError};
-pub use rookery_component::bounds::OutOfBounds;
 pub use trap::Failure;

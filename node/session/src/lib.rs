@@ -22,8 +22,6 @@ mod shortcut;
 #[cfg(test)]
 mod simulation;
 
-pub use rookery_executor::player_search;
-
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -166,7 +166,7 @@ impl OpsClient {
     pub fn is_modder(&self) -> bool {
         self.token
             .as_ref()
-            .is_some_and(|token| token.starts_with(rookery_admin::tokens::TOKEN_PREFIX))
+            .is_some_and(|token| token.starts_with(rookery_mods::TOKEN_PREFIX))
     }
 
     /// The URL that was given, with its scheme.

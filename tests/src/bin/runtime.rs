@@ -10,8 +10,9 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use rookery_protocol::client::Role;
+use rookery_protocol::output::Attachment;
 use rookery_protocol::{MatchId, PlayerId, Seat, SessionId};
-use rookery_runtime::matches::event::{Attachment, Event, Occupant};
+use rookery_runtime::matches::event::{Event, Occupant};
 use rookery_runtime::matches::machine::{Applied, Match};
 use rookery_runtime::matches::part::StartRecord;
 use rookery_runtime::wasm::{Engine, EngineConfig, Module};

@@ -10,10 +10,11 @@ use rookery_gossip::MemberState;
 use rookery_hosting::modules::unavailable;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::{MatchId, NodeLife, NodeName};
+use rookery_services::worlds::view::WorldView;
 
 use super::views::view_of_row;
 use super::{Operator, OperatorParts, VIEW_TIMEOUT};
-use crate::ops::view::{MatchView, SilentView, WorldView};
+use crate::ops::view::{MatchView, SilentView};
 
 impl Operator {
     /// None if the store does not say in time: the rest of a view is needed most when it is away.

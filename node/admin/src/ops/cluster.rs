@@ -5,12 +5,14 @@ use axum::body::Bytes;
 use axum::extract::rejection::{BytesRejection, PathRejection};
 use axum::extract::{Path, State};
 use axum::http::Method;
+use rookery_services::matchmaker::view::QueuesView;
+use rookery_services::worlds::view::WorldsView;
 
 use super::api::{Api, Class, Done, Route};
 use super::failure::Answer;
 use super::operations::Operations;
 use super::request::{Node, read};
-use super::view::{ClusterView, DrainOrdered, DrainRequest, JoinPeerRequest, QueuesView, Rebalanced, WorldsView};
+use super::view::{ClusterView, DrainOrdered, DrainRequest, JoinPeerRequest, Rebalanced};
 
 pub(super) fn api<O: Operations>() -> Api<O> {
     Api::new()

@@ -4,11 +4,13 @@ use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::http::{Method, Uri};
-use rookery_backend::leaderboards::{self, PAGE_LEN_MAX, View, refusal};
-pub use rookery_backend::leaderboards::{BoardSummary, Removed};
+use rookery_backend::leaderboards::BoardSummary;
+use rookery_backend::leaderboards::Removed;
+use rookery_backend::leaderboards::{self, refusal};
 use rookery_protocol::ErrorCode;
 use rookery_protocol::client::LeaderboardPage;
 use rookery_protocol::error::Refusal;
+use rookery_rules::requests::{PAGE_LEN_MAX, View};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

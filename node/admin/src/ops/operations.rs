@@ -10,13 +10,15 @@ use rookery_hosting::modules::Publication;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::insight::MatchProfile;
 use rookery_services::content::Item;
+use rookery_services::matchmaker::view::QueuesView;
 use rookery_services::social::Social;
+use rookery_services::worlds::view::WorldsView;
 
 use super::content::PutContent;
 use super::view::{
     self, ClusterView, ContentPage, ContentPageRequest, ContentSummary, DrainOrdered, DrainRequest, KickRequest,
-    MatchPage, MatchView, ModulesView, MoveRequest, Moved, PageRequest, Published, QueuesView, RecordPage,
-    RecordRequest, UpgradeRequest, Upgraded, WorldsView,
+    MatchPage, MatchView, ModulesView, MoveRequest, Moved, PageRequest, Published, RecordPage, RecordRequest,
+    UpgradeRequest, Upgraded,
 };
 use super::{insight, state};
 use crate::audit::Audit;

@@ -10,8 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-pub use rookery_services::matchmaker::view::{QueueView, QueuesView};
-pub use rookery_services::worlds::view::{WorldView, WorldsView, ZoneView};
+use rookery_services::worlds::view::WorldView;
 
 /// `GET /v1/cluster`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -10,9 +10,9 @@ use rookery_boxed::boxed;
 use rookery_config::Quota;
 use rookery_protocol::SessionId;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::trap::TrapKind;
 use rookery_rules::answers::{Asker, Ending, Failed, Origin};
 use rookery_rules::commit::ReceiptLimit;
-use rookery_runtime::matches::event::TrapKind;
 use rookery_runtime::wasm::module::digest_of;
 use rookery_store::{Commit, CommitKey, Committed, Receipt, op};
 

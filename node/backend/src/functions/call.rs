@@ -9,7 +9,7 @@ use rookery_hosting::modules::unavailable;
 use rookery_protocol::PlayerId;
 use rookery_protocol::client::JsonText;
 use rookery_protocol::error::{ErrorCode, Refusal};
-use rookery_runtime::matches::event::TrapKind;
+use rookery_protocol::trap::TrapKind;
 use rookery_runtime::matches::machine::LogLevel;
 use rookery_runtime::wasm::Failure;
 use rookery_store::{CommitKey, Rejection, StoreError};

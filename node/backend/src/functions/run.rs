@@ -15,9 +15,10 @@ use rookery_base::share::{self, Payer};
 use rookery_config::Quota;
 use rookery_hosting::mods;
 use rookery_mods::Mod;
+use rookery_protocol::trap::TrapKind;
 use rookery_rules::commit::BadEnd;
 use rookery_rules::read_only;
-use rookery_runtime::matches::event::TrapKind;
+use rookery_rules::requests::{Way, answer_json};
 use rookery_runtime::wasm::function::Run;
 use rookery_runtime::wasm::module::digest_of;
 use rookery_store::{Commit, CommitKey, Receipt, Seen, op};
@@ -27,7 +28,7 @@ use super::answer::CallKey;
 use super::loaded::{Loaded, Share};
 use super::{Call, CallError, Caller, Log, busy, of_mods};
 use crate::Backend;
-use crate::requests::{Fault, Way, answer_json};
+use crate::requests::Fault;
 
 /// The requests of one run, and the bytes of their answers.
 const REQUESTS_MAX: usize = 1_000;

@@ -4,8 +4,9 @@ use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use rookery_protocol::client::{LeaderboardRequest, ServerMessage};
 use rookery_protocol::error::Refusal;
+use rookery_rules::requests::{Query, View};
 
-use super::{Leaderboards, Query, View, refusal};
+use super::{Leaderboards, refusal};
 
 #[boxed]
 impl Leaderboards {

@@ -6,8 +6,9 @@
 
 use rookery_protocol::Seat;
 use rookery_protocol::client::LeaveReason;
+use rookery_protocol::trap::TrapKind;
 use rookery_protocol::trouble::TroubleKind;
-use rookery_runtime::matches::event::{EndReason, Event, Topic, TrapKind};
+use rookery_runtime::matches::event::{EndReason, Event, Topic};
 use rookery_runtime::matches::machine::LogLevel;
 use rookery_runtime::prefetch::Region;
 use rookery_runtime::wasm::thread_cpu_time;

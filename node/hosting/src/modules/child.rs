@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use rookery_runtime::wasm::{Engine, EngineConfig, ModuleError};
 use serde::{Deserialize, Serialize};
 
-use crate::owner::capacity::machine::memory_used;
+use crate::capacity::machine::memory_used;
 
 /// The hidden command of this program that calls [`serve`].
 pub const COMMAND: &str = "compile-mod";

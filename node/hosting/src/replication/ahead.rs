@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use crate::owner::capacity::{Capacity, Reservation};
+use crate::capacity::{Capacity, Reservation};
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use rookery_executor::room::Rebuilt;

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use crate::owner::capacity::Reserve;
+use crate::capacity::Reserve;
 use rookery_executor::fence::Holds;
 use rookery_executor::room::CapturedRoom;
 use rookery_ownership::backup::{Backup, Effect, Input, Promoted};

@@ -20,7 +20,7 @@ use super::trouble::Trouble;
 /// A node is full at this share of its processors. Above it, it pauses between reads all the time, and has no reserve.
 const CPU_FULL: f64 = 0.9;
 
-/// The node's own rule (`node/hosting/src/owner/capacity.rs`): it takes no new matches above a share of what it plans with.
+/// The node's own rule (`node/hosting/src/capacity.rs`): it takes no new matches above a share of what it plans with.
 const MEMORY_FULL: f64 = 0.8;
 const UNPLANNED_BYTES: u64 = 32 << 20;
 

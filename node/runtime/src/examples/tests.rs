@@ -4,10 +4,11 @@ use std::path::PathBuf;
 
 use bytes::Bytes;
 use rookery_protocol::client::{LeaveReason, Role};
+use rookery_protocol::output::Attachment;
 use rookery_protocol::{MatchId, PlayerId, Seat, SessionId};
 
 use super::BUNDLED;
-use crate::matches::event::{Attachment, Event, Occupant};
+use crate::matches::event::{Event, Occupant};
 use crate::matches::machine::{Applied, Match};
 use crate::matches::part::{Admission, StartRecord};
 use crate::wasm::{Engine, EngineConfig};

@@ -4,12 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rookery_protocol::client::{PayloadCodec, Role};
-use rookery_protocol::output::Attachment;
+use rookery_protocol::output::{Attachment, Audience, Body, Output};
 use rookery_protocol::{Digest, MatchId, PlayerId, SessionId};
 
 use crate::matches::effect::{Effect, EffectId};
 use crate::matches::event::Stamp;
-use crate::matches::output::{Audience, Body, Output};
 use crate::matches::part::{HostPart, Invitee, StartRecord};
 use crate::matches::seats::SeatState;
 use crate::wasm::{Durability, Manifest};

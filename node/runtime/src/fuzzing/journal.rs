@@ -1,8 +1,9 @@
 //! The journal of a match, as it is read from a recording.
 
 use bytes::Bytes;
+use rookery_protocol::trap::TrapKind;
 
-use crate::matches::event::{Event, Outcome, Record, Topic, TrapKind};
+use crate::matches::event::{Event, Outcome, Record, Topic};
 use crate::matches::journal::{Journal, Records};
 
 /// Reads a journal to its end or to the first error. Records that were read and are written again must be read as the

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use rookery_protocol::client::{PlayerInfo, Role};
+use rookery_protocol::output::Body;
 use rookery_protocol::peer::MatchHead;
 use rookery_protocol::peer::audience::{Beat, Change, Roster, Scene};
 
 use super::event::Event;
 use super::machine::Applied;
-use super::output::Body;
 use super::part::{HostPart, SEQ_PER_INCARNATION, player_info};
 
 /// The [place](Beat::place) of an event.

@@ -9,11 +9,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use rookery_protocol::output::Body;
 use rookery_protocol::peer::audience::{Beat, Change, Installment, RENEWED_EVERY_MS, Roster, STREAM, Subscription};
 use rookery_protocol::peer::{DownFrame, Item};
 use rookery_protocol::{MatchId, NodeLife};
-
-use super::output::Body;
 
 const SUBSCRIBED_FOR_MS: u64 = 5 * RENEWED_EVERY_MS;
 

@@ -3,11 +3,11 @@
 
 use bytes::Bytes;
 use rookery_protocol::client::{LeaveReason, Role};
-pub use rookery_protocol::output::Attachment;
-pub use rookery_protocol::peer::TransferredPlayer;
+use rookery_protocol::output::Attachment;
+use rookery_protocol::peer::TransferredPlayer;
 use rookery_protocol::peer::backfill::Invitee;
 use rookery_protocol::peer::seats::Via;
-pub use rookery_protocol::trap::TrapKind;
+use rookery_protocol::trap::TrapKind;
 use rookery_protocol::{Digest, MatchId, PlayerId, Seat};
 use serde::{Deserialize, Serialize};
 
@@ -108,13 +108,13 @@ pub enum Event {
     },
     /// The seat's player has reconnected, or has missed outputs that are no longer in the ring: the match logic is asked
     /// for a full view. With `attach`, the new
-    /// connection first gets an output [`Body::Joined`](super::output::Body).
+    /// connection first gets an output [`Body::Joined`](rookery_protocol::output::Body).
     Resync {
         seat: Seat,
         attach: Option<Attachment>,
     },
     /// The seat's player has reconnected, and all that was said to them meanwhile is still in the ring. The new
-    /// connection gets an output [`Body::Joined`](super::output::Body), and the match logic is not asked for a full
+    /// connection gets an output [`Body::Joined`](rookery_protocol::output::Body), and the match logic is not asked for a full
     /// view.
     Rejoin {
         seat: Seat,

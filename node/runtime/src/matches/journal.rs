@@ -14,10 +14,11 @@
 use bytes::Bytes;
 use rookery_protocol::client::LeaveReason;
 use rookery_protocol::peer;
+use rookery_protocol::trap::TrapKind;
 use rookery_protocol::{MatchId, Seat};
 
 use super::effect::EffectId;
-use super::event::{Event, Outcome, Record, TrapKind};
+use super::event::{Event, Outcome, Record};
 use super::part::{SEAT_MAX, TIME_MS_MAX};
 use super::varint::{Reader, put_number};
 use crate::prefetch::Region;

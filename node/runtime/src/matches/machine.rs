@@ -20,11 +20,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use rookery_protocol::Digest;
 use rookery_protocol::peer::{Budget, MatchUsage};
+use rookery_protocol::trap::TrapKind;
 use rookery_state::{BYTES_MAX, ROWS_MAX};
 use wasmtime::Store;
 
 use self::undo::UndoTime;
-use super::event::{Event, Outcome, TrapKind};
+use super::event::{Event, Outcome};
 use super::history::History;
 use super::journal::{Journal, Recorded};
 use super::part::{HostPart, StartRecord};

@@ -15,14 +15,15 @@ use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 use rookery_protocol::client::{LeaveReason, PlayerInfo, Role};
+use rookery_protocol::output::{Body, Output, PublishedValue};
 use rookery_protocol::peer::{self, PeerDecodeError};
+use rookery_protocol::trap::TrapKind;
 use rookery_protocol::{MatchId, PlayerId, Seat};
 use rookery_state::Replica;
 use serde::{Deserialize, Serialize};
 
 use super::effect::{Effect, EffectId};
-use super::event::{EndReason, Event, TrapKind};
-use super::output::{Body, Output, PublishedValue};
+use super::event::{EndReason, Event};
 use super::published::Published;
 use super::ring::Ring;
 use super::seats::{SeatState, Seats};
@@ -41,7 +42,8 @@ pub(crate) use self::departures::Leaver;
 pub use self::lapsed::Lapsed;
 pub use self::mail::{FORWARDED_FOR_MS, Forward, Mark, Posted};
 pub use self::nap::{Nap, TimerNotes};
-pub use self::start_record::{Invitee, StartRecord};
+pub use self::start_record::StartRecord;
+pub use rookery_protocol::peer::backfill::Invitee;
 
 /// How many output numbers an incarnation has: `seq` = incarnation × 2^40 + count, which is an exact integer in a
 /// double (below 2^53).

@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rookery_protocol::Seat;
+use rookery_protocol::output::PublishedValue;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-use super::output::PublishedValue;
 
 type Values = BTreeMap<Arc<str>, PublishedValue>;
 

@@ -11,9 +11,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use rookery_protocol::output::{Body, Output};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-use super::output::{Body, Output};
 
 mod packed;
 

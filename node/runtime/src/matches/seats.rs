@@ -4,11 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_protocol::client::Role;
+use rookery_protocol::output::Attachment;
 use rookery_protocol::peer::seats::Via;
 use rookery_protocol::{PlayerId, Seat};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-use super::event::Attachment;
 
 /// Who has a seat, and what the host knows about them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

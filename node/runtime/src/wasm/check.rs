@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rookery_protocol::client::{LeaveReason, PayloadCodec, Role};
+use rookery_protocol::output::Attachment;
+use rookery_protocol::trap::TrapKind;
 use rookery_protocol::{Digest, MatchId, NodeName, PlayerId, SessionId};
 
 use super::engine::Engine;
@@ -13,7 +15,7 @@ use super::host::LogLevel;
 use super::limits::{Limits, ample_memory_bytes, lack_of_default_memory};
 use super::manifest::{CPU_KEYS, Manifest};
 use super::module::{Module, digest_of};
-use crate::matches::event::{Attachment, Event, Occupant, Outcome, Topic, TrapKind};
+use crate::matches::event::{Event, Occupant, Outcome, Topic};
 use crate::matches::machine::{Applied, Match};
 use crate::matches::part::{Admission, StartRecord};
 

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use rookery_protocol::MatchId;
+use rookery_protocol::trap::TrapKind;
 use wasmtime::Store;
 
 use super::give_way::GIVE_WAY_AFTER;
@@ -15,7 +16,6 @@ use super::instance::Instance;
 use super::spares::Use;
 use super::{Failure, Limits, Module};
 use crate::matches::effect::Effect;
-use crate::matches::event::TrapKind;
 use crate::matches::part::{HostPart, StartRecord};
 
 /// The signal that brings the call.

@@ -10,6 +10,8 @@ use std::time::Duration;
 
 use rookery_protocol::Seat;
 use rookery_protocol::client::{LeaveReason, PayloadCodec, Role};
+use rookery_protocol::output::{Audience, Body};
+use rookery_protocol::trap::TrapKind;
 use rookery_protocol::trouble::TroubleKind;
 use wasmtime::component::WasmList;
 
@@ -19,8 +21,7 @@ use super::sampler::Sampler;
 use super::stack::Stack;
 use super::trap::Failure;
 use crate::matches::effect::Effect;
-use crate::matches::event::{Event, TrapKind};
-use crate::matches::output::{Audience, Body};
+use crate::matches::event::Event;
 use crate::matches::part::TimerNotes;
 use crate::matches::part::{FOLLOW_UP_DEPTH_MAX, HostPart};
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use rookery_protocol::Digest;
+use rookery_protocol::trap::TrapKind;
 use wasmtime::component::InstancePre;
 use wasmtime::{AsContext, Store, StoreHookState, UpdateDeadline, WasmBacktrace};
 
@@ -21,7 +22,6 @@ use super::spares::Use;
 use super::stack::{Chain, Stack};
 use super::ticker::TICK;
 use super::trap::Failure;
-use crate::matches::event::TrapKind;
 use crate::matches::part::HostPart;
 use crate::prefetch::Region;
 

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use ring::digest::{SHA256, digest};
 use rookery_component::bounds::OutOfBounds;
 use rookery_protocol::client::PayloadCodec;
+use rookery_protocol::trap::TrapKind;
 use rookery_protocol::{Digest, MatchId};
 use rookery_state::Schema;
 use rookery_state::inputs::InputSchema;
@@ -30,7 +31,6 @@ use super::shared_code::{self, Prepared};
 use super::spares::Use;
 use super::stack::{self, Chain, Place};
 use super::trap::{FRAMES_MAX, Failure};
-use crate::matches::event::TrapKind;
 use crate::matches::part::{HostPart, StartRecord};
 
 /// The package whose interfaces a component may import.

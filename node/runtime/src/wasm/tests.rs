@@ -1,9 +1,9 @@
 //! What the sandbox refuses before a match begins, the cache of compiled code, and the findings of a check.
 
+use rookery_protocol::trap::TrapKind;
 use rookery_test_guest::{Guest, component_of};
 
 use super::*;
-use crate::matches::event::TrapKind;
 
 fn engine() -> Engine {
     Engine::new(EngineConfig::default()).unwrap()

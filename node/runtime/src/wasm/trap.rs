@@ -3,9 +3,8 @@
 
 use std::fmt;
 
+use rookery_protocol::trap::TrapKind;
 use wasmtime::WasmBacktrace;
-
-use crate::matches::event::TrapKind;
 
 /// The most stack frames that are kept. An endless recursion has thousands that are all the same.
 pub(crate) const FRAMES_MAX: usize = 32;

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rookery_backend::requests::Way;
 use rookery_config::Quota;
 use rookery_executor::executor::EffectOf;
 use rookery_hosting::commits::{is_repeat, until_decided};
 use rookery_hosting::executor_host::stored_id;
 use rookery_mods::{Denied, Mod};
+use rookery_rules::requests::Way;
 use rookery_runtime::matches::effect::Effect;
 use rookery_store::{Change, Committed, op};
 use tokio::sync::{Mutex, Semaphore, mpsc};

@@ -7,7 +7,7 @@ use rookery_protocol::NodeLife;
 use rookery_protocol::client::{LastCommits, PayloadOut, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::Over;
-use rookery_runtime::matches::event::TrapKind;
+use rookery_protocol::trap::TrapKind;
 
 use super::MatchLink;
 use super::frames::incarnation_of;

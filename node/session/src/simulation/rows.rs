@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use rookery_client::machine::{Joined, RowEvent, Subscription, SyncedCopy};
 use rookery_protocol::client::{PayloadCodec, Role};
+use rookery_protocol::output::Body;
 use rookery_runtime::matches::event::{Event, Occupant};
 use rookery_runtime::matches::machine::Applied;
-use rookery_runtime::matches::output::Body;
 use rookery_runtime::wasm::preinit::Budget;
 use rookery_script::{ENGINE, Project};
 use rookery_state::{Key, Replica, Sight, Viewer, wire};

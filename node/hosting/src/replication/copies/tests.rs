@@ -1,4 +1,4 @@
-use crate::owner::capacity::Capacity;
+use crate::capacity::Capacity;
 use rookery_executor::room::{Room, RoomConfig};
 use rookery_ownership::message::Batch;
 use rookery_runtime::matches::machine::Match;

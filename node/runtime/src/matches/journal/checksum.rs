@@ -1,9 +1,9 @@
 //! The checksum of what comes out of an event.
 
+use rookery_protocol::output::{Audience, Body, Output};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::matches::effect::Effect;
-use crate::matches::output::{Audience, Body, Output};
 
 /// A checksum of what came out of an event: runs with the same outputs and effects have the same checksum. What it
 /// covers is listed here explicitly, because the encodings of outputs and effects get new fields. The connection of a

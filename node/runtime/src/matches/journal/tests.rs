@@ -1,11 +1,11 @@
 use proptest::prelude::*;
 use rookery_protocol::client::Role;
-use rookery_protocol::output::Attachment;
+use rookery_protocol::output::{Attachment, Audience, Body, Output};
+use rookery_protocol::peer::TransferredPlayer;
 use rookery_protocol::{PlayerId, SessionId};
 
 use super::super::effect::Effect;
-use super::super::event::{EndReason, Entry, Occupant, Stamp, Topic, TransferredPlayer};
-use super::super::output::{Audience, Body, Output};
+use super::super::event::{EndReason, Entry, Occupant, Stamp, Topic};
 use super::*;
 
 fn record(no: u64, at_ms: u64, event: Event, outcome: Outcome) -> Record {

@@ -4,10 +4,11 @@
 
 use std::collections::BTreeSet;
 
+use rookery_protocol::output::{Audience, Body};
+
 use super::Match;
 use super::events::CallResult;
 use crate::matches::event::Amendment;
-use crate::matches::output::{Audience, Body};
 use crate::matches::part::{HostPart, TIME_MS_MAX};
 
 impl Match {

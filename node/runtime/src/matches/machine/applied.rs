@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use rookery_protocol::output::Output;
 use rookery_protocol::trouble::Occurrence;
 
 use super::syncing::Step;
 use crate::matches::effect::{Effect, EffectId};
 use crate::matches::event::{EndReason, Event, Outcome, Record};
 use crate::matches::journal::{Checksum, JournalError};
-use crate::matches::output::Output;
 use crate::matches::part::TimerNotes;
 use crate::wasm::Failure;
 use crate::wasm::host::LogLevel;

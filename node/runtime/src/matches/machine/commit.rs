@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use rookery_protocol::output::{Audience, Body, Output};
+
 use super::events::CallResult;
 use super::{Applied, Ending, GivenUp, Match, State};
 use crate::matches::effect::{Effect, EffectId};
 use crate::matches::event::{Event, Outcome, Record};
-use crate::matches::output::{Audience, Body, Output};
 use crate::matches::part::{Finishing, FollowUp, WATCHED_COLLECTIONS_MAX};
 use crate::wasm::host::HostState;
 

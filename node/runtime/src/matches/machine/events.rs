@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use rookery_protocol::Seat;
+use rookery_protocol::output::{Attachment, Body, Output};
 
 use super::{CallMode, Match, State};
 use crate::matches::effect::{Effect, EffectId};
-use crate::matches::event::{Attachment, EndReason, Entry, Event, Topic};
-use crate::matches::output::{Body, Output};
+use crate::matches::event::{EndReason, Entry, Event, Topic};
 use crate::matches::part::StartRecord;
 use crate::matches::refusal;
 use crate::wasm::Failure;

@@ -10,10 +10,11 @@ use std::path::PathBuf;
 
 use bytes::Bytes;
 use rookery_protocol::client::Role;
+use rookery_protocol::trap::TrapKind;
 use rookery_test_guest::Guest;
 use serde_json::json;
 
-use super::super::event::{Event, Outcome, Topic, TrapKind};
+use super::super::event::{Event, Outcome, Topic};
 use super::GivenUp;
 use super::stage::{Stage, module, occupant};
 use crate::wasm::Module;

@@ -357,7 +357,7 @@ fn memory_that_has_grown_is_part_of_the_image() {
     let mut too_little = too_little;
     too_little.start.limits.memory_bytes = u64::from(before.wasm_pages()) << 16;
     let failure = Match::from_image(&module, too_little, &after).err().unwrap();
-    assert_eq!(failure.kind, crate::matches::event::TrapKind::Memory);
+    assert_eq!(failure.kind, rookery_protocol::trap::TrapKind::Memory);
 }
 
 #[test]

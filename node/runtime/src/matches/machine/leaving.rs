@@ -2,13 +2,13 @@
 //! trapped.
 
 use rookery_protocol::client::{Departure, LeaveReason};
+use rookery_protocol::output::{Audience, Body};
 use rookery_protocol::{PlayerId, Seat};
 
 use super::Match;
 use super::events::CallResult;
 use crate::matches::effect::Effect;
 use crate::matches::event::Event;
-use crate::matches::output::{Audience, Body};
 use crate::matches::part::Leaver;
 use crate::matches::refusal;
 use crate::matches::seats::SeatState;

@@ -18,10 +18,10 @@ use std::time::Duration;
 
 use crate::matches::event::Event;
 use crate::matches::machine::{Applied, Match, Saved};
-use crate::matches::output::{Audience, Body};
 use crate::wasm::preinit::Budget;
 use crate::wasm::{Engine, EngineConfig, Module};
 use rookery_protocol::client::Role;
+use rookery_protocol::output::{Audience, Body};
 use rookery_script::{ENGINE, Project};
 
 use super::stage::{self, Stage, engine, start_record};

@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rookery_protocol::client::Role;
+use rookery_protocol::output::{Audience, Body, Joined, Output};
+use rookery_protocol::peer::TransferredPlayer;
 use rookery_protocol::{MatchId, PlayerId, Seat};
 
 use super::Match;
 use super::events::CallResult;
 use crate::matches::effect::Effect;
-use crate::matches::event::{Event, Occupant, Stamp, Topic, TransferredPlayer};
-use crate::matches::output::{Audience, Body, Joined, Output};
+use crate::matches::event::{Event, Occupant, Stamp, Topic};
 use crate::matches::part::{Admission, player_info, player_text};
 use crate::matches::seats::SeatState;
 use crate::matches::sender;

@@ -4,11 +4,11 @@ use std::sync::OnceLock;
 
 use bytes::Bytes;
 use rookery_protocol::client::{LeaveReason, Role};
+use rookery_protocol::output::{Attachment, Audience, Body};
 use rookery_protocol::{MatchId, NodeName, PlayerId, Seat, SessionId};
 use rookery_test_guest::Guest;
 
-use super::super::event::{Attachment, Event, Occupant, Outcome, Record, Topic};
-use super::super::output::{Audience, Body};
+use super::super::event::{Event, Occupant, Outcome, Record, Topic};
 use super::super::part::{Admission, StartRecord};
 use super::{Applied, Match};
 use crate::wasm::{Engine, EngineConfig, Failure, Module};

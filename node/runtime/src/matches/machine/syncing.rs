@@ -9,12 +9,12 @@
 
 use bytes::Bytes;
 use rookery_protocol::client::Role;
+use rookery_protocol::output::Body;
 use rookery_protocol::trouble::TroubleKind;
 use rookery_state::Replica;
 
 use super::{Applied, Match};
 use crate::matches::event::{Event, Outcome};
-use crate::matches::output::Body;
 use crate::wasm::give_way::give_way;
 use crate::wasm::host::HostState;
 

@@ -5,11 +5,11 @@ use proptest::prelude::*;
 use rookery_protocol::PlayerId;
 use rookery_protocol::Seat;
 use rookery_protocol::client::{LeaveReason, Role};
+use rookery_protocol::output::Body;
 use rookery_test_guest::{Guest, SCRATCH};
 
 use super::super::effect::Effect;
 use super::super::event::{EndReason, Entry, Event, Outcome, Topic};
-use super::super::output::Body;
 use super::super::part::{Admission, HostPart, Invitee};
 use super::stage::{Stage, module, occupant, start_record};
 use super::{Applied, Ending, IncludeRing, Match};
@@ -1221,7 +1221,7 @@ fn a_load_that_refuses_or_traps_says_so() {
     let traps = Guest::new("broken").on("load", "unreachable");
     for (guest, outcome) in [
         (refuses, Outcome::Refused),
-        (traps, Outcome::Trapped(super::super::event::TrapKind::Trap)),
+        (traps, Outcome::Trapped(rookery_protocol::trap::TrapKind::Trap)),
     ] {
         let mut stage = Stage::of(&guest);
         stage.apply(Event::Load {

@@ -3,11 +3,11 @@
 //! Invariant: only a stored part has a [`Nap`], until the signal that wakes the match. So the time has passed for whoever continues the
 //! match from that part, also after a crash.
 
+use rookery_protocol::output::Body;
 use rookery_protocol::peer::LastUpgrade;
 use serde::{Deserialize, Serialize};
 
 use super::{HostPart, TIME_MS_MAX};
-use crate::matches::output::Body;
 use crate::matches::ring::Ring;
 
 /// A client may lack outputs from this long before its seat was marked as away.

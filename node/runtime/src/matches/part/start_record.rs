@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rookery_protocol::client::PayloadCodec;
-pub use rookery_protocol::peer::backfill::Invitee;
+use rookery_protocol::peer::backfill::Invitee;
 use rookery_protocol::{Digest, MatchId};
 use serde::{Deserialize, Serialize};
 

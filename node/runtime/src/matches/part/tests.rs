@@ -6,9 +6,8 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use rookery_protocol::Digest;
 use rookery_protocol::client::PayloadCodec;
+use rookery_protocol::output::{Attachment, Audience, Body};
 
-use super::super::event::Attachment;
-use super::super::output::{Audience, Body};
 use super::super::ring::{BYTES_MAX, CONFIRMED_MAX, OUTPUTS_MAX};
 use super::mail::FORWARDS_MAX;
 use super::*;

@@ -6,10 +6,10 @@
 
 use std::sync::Arc;
 
+use rookery_protocol::output::{Audience, Body, Output};
 use rookery_protocol::peer;
 
 use super::{OUTPUTS_MAX, Ring, size_of_output};
-use crate::matches::output::{Audience, Body, Output};
 use crate::matches::varint::{Reader, put_number};
 
 /// Any other output: the payload is all of it, as a MessagePack map.

@@ -6,13 +6,14 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rookery_protocol::Seat;
+use rookery_protocol::output::{Audience, Body, PublishedValue};
+use rookery_protocol::trap::TrapKind;
 use rookery_protocol::trouble::{Occurrence, TroubleKind};
 use rookery_state::Puts;
 
 use super::LogLevel;
 use crate::matches::effect::Effect;
-use crate::matches::event::{Event, TrapKind};
-use crate::matches::output::{Audience, Body, PublishedValue};
+use crate::matches::event::Event;
 use crate::matches::part::Leaver;
 use crate::matches::part::TimerNotes;
 use crate::wasm::cpu_time::thread_cpu_time_at_most;

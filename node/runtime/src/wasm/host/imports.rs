@@ -3,12 +3,13 @@
 use bytes::Bytes;
 use rookery_protocol::Seat;
 use rookery_protocol::client::{LeaveReason, Role};
+use rookery_protocol::output::{Audience, Body};
+use rookery_protocol::trap::TrapKind;
 use rookery_protocol::trouble::{Occurrence, TroubleKind};
 
 use super::{HostState, LogLevel, Undo, bindings};
 use crate::matches::effect::Effect;
-use crate::matches::event::{Event, TrapKind};
-use crate::matches::output::{Audience, Body};
+use crate::matches::event::Event;
 use crate::matches::part::player_info;
 use crate::matches::seats::SeatState;
 

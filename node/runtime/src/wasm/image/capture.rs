@@ -4,13 +4,13 @@
 use std::sync::Arc;
 
 use rookery_protocol::Digest;
+use rookery_protocol::trap::TrapKind;
 use wasmtime::component::{Component, ComponentExportIndex, Instance, Linker, WasmList};
 use wasmtime::{Store, StoreContextMut};
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::written::{PIECE_BYTES, Written};
 use super::{Image, Memory, PAGE_BYTES, Packer, Page, ZEROS};
-use crate::matches::event::TrapKind;
 use crate::prefetch::Region;
 use crate::wasm::accessor::{HOST, IMAGE, Layout, MemoryNames, READ, SEEK, TAKE, WRITE};
 use crate::wasm::host::HostState;

@@ -3,9 +3,9 @@
 //!
 //! In a body, `@out` stands for an address and length outside of memory, and `@huge` for 15 MiB of memory.
 
+use rookery_protocol::trap::TrapKind;
 use rookery_test_guest::Guest;
 
-use crate::matches::event::TrapKind;
 use crate::wasm::Durability;
 
 /// One way to misbehave.

@@ -1,8 +1,8 @@
 //! The lines of the hostile table (`hostile/cases.rs`) that a script can reach. It has no pointers, tables or allocator of its own.
 
-use crate::matches::event::TrapKind;
 use bytes::Bytes;
 use rookery_protocol::client::Role;
+use rookery_protocol::trap::TrapKind;
 
 use super::{EVALUATES, Event, Module, Stage, class, module, started, started_with};
 

@@ -4,10 +4,12 @@
 use bytes::Bytes;
 use proptest::prelude::*;
 use rookery_protocol::client::Role;
+use rookery_protocol::peer::TransferredPlayer;
+use rookery_protocol::trap::TrapKind;
 use rookery_protocol::{MatchId, PlayerId};
 use rookery_test_guest::Guest;
 
-use crate::matches::event::{Event, Outcome, Stamp, Topic, TransferredPlayer, TrapKind};
+use crate::matches::event::{Event, Outcome, Stamp, Topic};
 use crate::matches::journal::{Journal, Recorded, Records};
 use crate::matches::machine::stage::{Stage, engine, module, start_record};
 use crate::matches::machine::tests::{event_of, happenings, puppet};

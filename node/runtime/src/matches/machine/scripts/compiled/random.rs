@@ -4,8 +4,8 @@ use std::io::Write;
 use std::ops::Range;
 use std::process::{Command, Stdio};
 
-use crate::matches::event::TrapKind;
 use rookery_features::scaled;
+use rookery_protocol::trap::TrapKind;
 use serde_json::json;
 
 use super::{answer, class, interpreted, module, programs, started};
