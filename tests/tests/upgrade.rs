@@ -1,8 +1,7 @@
 //! Released means released: what the released version wrote, said and took is read, said and taken by this one, and nodes of both are
 //! one cluster. `scripts/test upgrade` builds that version and says where it is; without it these tests say so and ask nothing.
 //!
-//! The tests that need `earlier` are about 0.3.0, which only `scripts/test all` builds. What each release stored is kept in
-//! `tests/kept/format-<n>`, and the tests of those files need no other binary.
+//! What each release stored is kept in `tests/kept/format-<n>`, and the tests of those files need no other binary.
 
 mod upgrade {
     mod at_size;
@@ -17,18 +16,17 @@ mod upgrade {
     mod frames;
     mod guarded;
     mod kept;
+    mod killed;
     mod launch;
     mod metrics;
-    mod mods;
     mod outdated;
     mod passwords;
     mod patches;
     mod recordings;
     mod released;
+    mod rolling;
     mod rolling_back;
     mod scripts;
     mod secrets;
     mod sign_ins;
-    mod sleeping;
-    mod worlds;
 }

@@ -46,8 +46,8 @@ impl Release {
 
     fn previous() -> Self {
         Self {
-            commit: "e088785c",
-            migrations: 32,
+            commit: "3254a044",
+            migrations: 37,
             program: Some(Released::find().program()),
         }
     }
@@ -81,13 +81,13 @@ async fn a_postgres_database_of_8de8104_is_upgraded_under_a_writer() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
-async fn a_sqlite_file_of_e088785c_is_upgraded_under_its_node() {
+async fn a_sqlite_file_of_3254a044_is_upgraded_under_its_node() {
     upgrade(Release::previous(), Kind::Sqlite).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released, PostgreSQL"]
-async fn a_postgres_database_of_e088785c_is_upgraded_under_its_node() {
+async fn a_postgres_database_of_3254a044_is_upgraded_under_its_node() {
     upgrade(Release::previous(), Kind::Postgres).await;
 }
 

@@ -1,18 +1,11 @@
-//! Nodes of the released version and of this one are one cluster: what happens on one is seen, heard and played on the other, and one
-//! replaces the other while people play.
-
-use std::net::SocketAddr;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
+//! Nodes of the released version and of this one are one cluster: what happens on one is seen, heard and played on the other.
 
 use rookery_features::full_scale;
 use rookery_tests::harness::placed::move_to;
 use rookery_tests::harness::{
-    Account, Builder, Client, Encoding, Refused, TestCluster, Trouble, eventually, rookery_binary, until,
+    Account, Builder, Client, Encoding, TestCluster, eventually, rookery_binary, until,
 };
 use serde_json::{Value, json};
-use tokio::time::Instant;
 
 use super::comparison::Comparison;
 use super::released::{Released, printed};
@@ -20,8 +13,6 @@ use super::released::{Released, printed};
 /// The node of the released version, and that of this one.
 const THEN: usize = 0;
 const NOW: usize = 1;
-
-const GONE_WITHIN: Duration = Duration::from_secs(40);
 
 /// Starts a cluster in which all nodes but one are of this version, and publishes these modules.
 async fn both(released: &Released, builder: Builder, modules: &[&str]) -> TestCluster {
@@ -352,8 +343,7 @@ async fn next_output(player: &Client) -> Value {
     push
 }
 
-/// Both versions take copies in format 2, which differs from format 1 in the recent outputs of a snapshot. Those from before the move
-/// reach the last owner only in two snapshots, one written by each version.
+/// The outputs from before the move reach the last owner only in two snapshots, one written by each version.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
 async fn a_replicated_match_continues_on_its_backup_of_the_other_version_with_its_recent_outputs() {
@@ -458,191 +448,4 @@ async fn status_gives_the_version_of_each_node_whichever_version_asks_and_answer
             }
         }
     }
-}
-
-/// What all players of a rolling restart share.
-struct Journey {
-    game_match: String,
-    nodes: Vec<SocketAddr>,
-    over: AtomicBool,
-    /// Inputs that were acknowledged, of all players.
-    applied: AtomicU64,
-    moved: AtomicU64,
-}
-
-const ROOM: &str = "room:hall";
-
-impl Journey {
-    /// Plays numbered inputs and reads the chat, and goes to another node when this one leaves. Returns the last line that was heard.
-    async fn travel(&self, account: Account, encoding: Encoding, mut at: usize) -> u64 {
-        let (mut n, mut last_line, mut seat) = (0, 0, Value::Null);
-        loop {
-            let open = json!({"token": account.access_token});
-            let Ok(client) = Client::try_open_with(self.nodes[at], encoding, open).await else {
-                at = (at + 1) % self.nodes.len();
-                tokio::time::sleep(Duration::from_millis(50)).await;
-                continue;
-            };
-            let listening = asked(&client, "channel.join", json!({"channel": ROOM, "since": last_line}));
-            let (Some(_), Some(joined)) = (
-                listening.await,
-                asked(&client, "match.join", json!({"match": self.game_match})).await,
-            ) else {
-                continue;
-            };
-            assert!(seat.is_null() || seat == joined["seat"], "another seat: {joined}");
-            seat = joined["seat"].clone();
-            let reached = joined["n"].as_u64().expect("a number");
-            assert!(
-                reached >= n,
-                "inputs that were acknowledged are forgotten: {n}, {joined}"
-            );
-            self.applied.fetch_add(reached - n, Ordering::Relaxed);
-            n = reached;
-            let stays = self.play(&client, &mut n, &mut last_line).await;
-            if stays {
-                return last_line;
-            }
-            self.moved.fetch_add(1, Ordering::Relaxed);
-            at = (at + 1) % self.nodes.len();
-        }
-    }
-
-    /// Plays on one node until all is over (true), or the node leaves.
-    async fn play(&self, client: &Client, n: &mut u64, last_line: &mut u64) -> bool {
-        let mut sent = *n;
-        loop {
-            if self.over.load(Ordering::Relaxed) && sent == *n {
-                return true;
-            }
-            if sent == *n {
-                for _ in 0..5 {
-                    sent += 1;
-                    client.send(&self.game_match, sent, json!({"add": 1})).await;
-                }
-                client
-                    .tell("channel.send", json!({"channel": ROOM, "text": format!("{n}")}))
-                    .await;
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-            let Some(push) = client.next_push().await else {
-                return false;
-            };
-            match push["type"].as_str().expect("a push has a type") {
-                "match.ack" => {
-                    let reached = push["n"].as_u64().expect("a number");
-                    self.applied.fetch_add(reached - *n, Ordering::Relaxed);
-                    *n = reached;
-                }
-                "match.resend" => sent = push["n"].as_u64().expect("a number") - 1,
-                "channel.message" => {
-                    assert_eq!(push["message"], *last_line + 1, "a line was missed or doubled: {push}");
-                    *last_line += 1;
-                }
-                // With inputs on their way: the seat says which of them arrived.
-                "session.going_away" => return false,
-                // An answer to a line that has no number comes as a push.
-                "match.data" | "match.players" | "match.waiting" | "channel.members" | "channel.sent" => {}
-                "error" => assert_documented(push["code"].as_str().expect("a code")),
-                other => panic!("{other} has no place here: {push}"),
-            }
-        }
-    }
-}
-
-/// What docs/reference/operating.md says may be answered while nodes come and go.
-fn assert_documented(code: &str) {
-    assert!(["draining", "unavailable"].contains(&code), "{code} is not documented");
-}
-
-/// The answer, asked again while nodes come and go; none when the connection closes.
-async fn asked(client: &Client, kind: &str, fields: Value) -> Option<Value> {
-    while client.is_open() {
-        match client.attempt(kind, fields.clone()).await {
-            Ok(answer) => return Some(answer),
-            Err(Trouble::Refused(Refused { code, .. })) => assert_documented(&code),
-            Err(Trouble::Gone) => return None,
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    None
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs released"]
-async fn nodes_are_upgraded_one_after_the_other_while_players_lose_no_input_and_no_line() {
-    const PLAYERS: usize = 9;
-    let released = Released::find();
-    let mut builder = TestCluster::builder(3)
-        .set("worlds.town.zones.mill", "counter")
-        .set("drain.deadline", "15s");
-    for node in 0..3 {
-        builder = builder.program_on(node, &released.program());
-    }
-    let mut cluster = builder.start().await;
-    for module in ["ledger", "counter"] {
-        cluster.ops(0).publish(&released.component(module)).await;
-    }
-    let host = cluster.node(0).guest(Encoding::Json).await;
-    let journey = Arc::new(Journey {
-        game_match: host.create("ledger").await,
-        nodes: cluster.nodes().iter().map(|node| node.client_address()).collect(),
-        over: AtomicBool::new(false),
-        applied: AtomicU64::new(0),
-        moved: AtomicU64::new(0),
-    });
-    drop(host);
-    let mut travelling = Vec::new();
-    for player in 0..PLAYERS {
-        let account = Account::guest(journey.nodes[player % 3]).await;
-        let (journey, encoding) = (Arc::clone(&journey), [Encoding::Json, Encoding::MsgPack][player % 2]);
-        travelling.push(tokio::spawn(async move {
-            journey.travel(account, encoding, player % 3).await
-        }));
-    }
-    let play_on = async |what: &str| {
-        let before = journey.applied.load(Ordering::Relaxed);
-        eventually(what, async || {
-            journey.applied.load(Ordering::Relaxed) >= before + 10 * PLAYERS as u64
-        })
-        .await;
-    };
-    play_on("all play").await;
-    let mut counted = count_of_the_mill(&cluster, 0).await;
-    for node in 0..3 {
-        let began = Instant::now();
-        cluster.node_mut(node).terminate();
-        assert_eq!(cluster.node_mut(node).exited(GONE_WITHIN).await.code(), Some(0));
-        cluster.node_mut(node).next_life().program(rookery_binary());
-        cluster.restart(node).await;
-        cluster.settled().await;
-        play_on("all play on").await;
-        let count = count_of_the_mill(&cluster, node).await;
-        assert!(count > counted, "the zone went back from {counted} to {count}");
-        counted = count;
-        eprintln!("node {node} was upgraded in {:?}", began.elapsed());
-    }
-    journey.over.store(true, Ordering::Relaxed);
-    for travelled in travelling {
-        assert!(travelled.await.expect("a player was dropped") > 0, "there was talk");
-    }
-    assert!(
-        journey.moved.load(Ordering::Relaxed) >= PLAYERS as u64,
-        "everybody was on a node that left"
-    );
-
-    let last = cluster.node(0).guest(Encoding::Json).await;
-    last.join(&journey.game_match).await.unwrap();
-    last.send(&journey.game_match, 1, json!({"finish": true})).await;
-    let ended = last.push_of("match.ended").await;
-    let applied = journey.applied.load(Ordering::Relaxed);
-    assert_eq!(ended["result"]["sum"], applied, "each input was applied once");
-}
-
-/// What the world's zone counts, heard through the node with this index.
-async fn count_of_the_mill(cluster: &TestCluster, index: usize) -> u64 {
-    let visitor = cluster.node(index).guest(Encoding::Json).await;
-    until("the zone is open", async || visitor.join("town/mill").await.ok()).await;
-    let said = visitor.push_where("the count", |push| push["key"] == "count").await;
-    said["data"].as_u64().expect("a number")
 }

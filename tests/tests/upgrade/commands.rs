@@ -177,7 +177,7 @@ async fn every_command_and_option_of_the_released_version_is_understood() {
 
 /// What operators' scripts ask, in order. `FILE` is a component, `OUT` a file to be written, `DIR` a new data directory, `PLAYER`
 /// who sits in the match `hall`.
-const ORDERS: [&str; 42] = [
+const ORDERS: [&str; 49] = [
     "module check FILE",
     "module publish FILE",
     "module list",
@@ -192,6 +192,8 @@ const ORDERS: [&str; 42] = [
     "match export hall --out OUT",
     "match logs hall",
     "match signal hall 1",
+    "match sleep hall",
+    "match wake hall",
     "match kick hall PLAYER --reason loud",
     "match end hall",
     "records --module echo",
@@ -211,6 +213,11 @@ const ORDERS: [&str; 42] = [
     "notification send PLAYER gift",
     "player mute PLAYER --reason loud",
     "player counters PLAYER",
+    "player reset-code PLAYER",
+    "operator add pia --class mod",
+    "mod set pia --grant chat",
+    "mod list",
+    "mod suspend pia",
     "operator list",
     "deploy FILE --no-page",
     "deploy --list",

@@ -129,8 +129,8 @@ impl Speakers<'_> {
 
     async fn say(&mut self, line: &Line) -> Value {
         let rest = self.fill_in(line.rest);
-        let heard = match line.what {
-            "GET" | "POST" | "GET+TOKEN" | "POST+TOKEN" | "PUT" | "DELETE" => self.call(line, &rest).await,
+        let heard = match line.what.trim_end_matches("+TOKEN") {
+            "GET" | "POST" | "PUT" | "DELETE" => self.call(line, &rest).await,
             "<" => self.hear(line, &rest).await,
             "session.open" => {
                 let client = Client::try_open_with(self.node.client_address(), self.encoding, fields(&rest)).await;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use rookery_tests::harness::{Builder, Encoding, NodeSpec, TestCluster, rookery_binary};
+use rookery_tests::harness::{Builder, Encoding, NodeProcess, NodeSpec, TestCluster, rookery_binary};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -18,7 +18,7 @@ const SEEN: &str = "seen.txt";
 const PLAYED_ON: &str = "played_on.txt";
 
 /// How the node is configured that fills a database. It has its own secret: that of kept tokens must not change with the harness.
-const SETTINGS: [(&str, &str); 11] = [
+const SETTINGS: [(&str, &str); 20] = [
     ("cluster.secret", "the secret of a cluster whose database is kept"),
     ("cluster.profile", "lan"),
     ("auth.renames", "1"),
@@ -30,6 +30,16 @@ const SETTINGS: [(&str, &str); 11] = [
     ("queues.duel.expires", "1h"),
     ("worlds.town.zones.square", "counter"),
     ("worlds.town.zones.mill", "counter"),
+    ("worlds.plain.entry", "yard"),
+    ("worlds.plain.zones.yard", "farm"),
+    ("worlds.plain.zones.field", "farm"),
+    ("worlds.plain.zones.heath", "farm"),
+    ("worlds.vale.consistent", "true"),
+    ("worlds.vale.entry", "yard"),
+    ("worlds.vale.zones.yard", "farm"),
+    ("worlds.vale.zones.field", "farm"),
+    // A sleeper ages with the date, and must not have ended when its seats have lapsed.
+    ("matches.empty_after", "36500d"),
 ];
 
 /// What may be another each time that somebody looks: sessions and their tokens, what goes on by itself, and words for people.
@@ -65,7 +75,7 @@ const GONE_WITHIN: Duration = Duration::from_secs(40);
 
 /// The settings, tokens and answers that are kept beside the dump of a database.
 #[derive(Serialize, Deserialize)]
-struct Beside {
+pub(super) struct Beside {
     /// When the node had stopped.
     kept_at_ms: u64,
     node: String,
@@ -74,6 +84,61 @@ struct Beside {
     told: BTreeMap<String, Value>,
     /// The answers that the release gave to `seen.txt` before it stopped.
     seen: Vec<Said>,
+}
+
+impl Beside {
+    /// Of a cluster whose only node has ended. Of what was `told`, it keeps the tokens and what the `later` scripts name.
+    pub(super) fn new(
+        cluster: &TestCluster,
+        settings: &[(&str, &str)],
+        mut told: BTreeMap<String, Value>,
+        later: &str,
+        seen: Vec<Said>,
+    ) -> Self {
+        told.retain(|key, _| key.ends_with(".token") || later.contains(&format!("${key}")));
+        Self {
+            kept_at_ms: now_ms(),
+            node: cluster.node(0).name().into(),
+            settings: settings.iter().map(|&(key, value)| (key.into(), value.into())).collect(),
+            told,
+            seen,
+        }
+    }
+
+    /// Writes this and the cluster's database into a folder.
+    pub(super) async fn keep(&self, cluster: &TestCluster, kept: &Kept, folder: &str) {
+        kept.write_json(&format!("{folder}/beside.json"), self);
+        kept.write_database(&format!("{folder}/database.sql"), cluster.store_url())
+            .await;
+    }
+
+    /// Loads a kept folder into the database of a cluster without nodes, and starts this version on it. Returns what the release saw,
+    /// the node, and the conversation as it was left.
+    pub(super) async fn open(place: &TestCluster, kept: &Kept, folder: &str) -> (Vec<Said>, NodeProcess, Conversation) {
+        let beside: Self = kept.json(&format!("{folder}/beside.json"));
+    kept.load_database(&format!("{folder}/database.sql"), place.store_url(), beside.kept_at_ms)
+        .await;
+    let mut spec = NodeSpec::new(&beside.node, place.dir());
+    share_compiled(&mut spec, place.dir());
+    for (key, value) in &beside.settings {
+        spec.set(key, value);
+    }
+    let mut node = spec.set("store.url", place.store_url()).spawn();
+    node.ready().await;
+
+    let secret = beside.settings["cluster.secret"].as_bytes();
+    let mut conversation = Conversation::default();
+    conversation.told = beside.told;
+    for (key, told) in &mut conversation.told {
+        if let Some(purpose) = ["access", "resume"]
+            .iter()
+            .find(|purpose| key.ends_with(&format!(".{purpose}_token")))
+        {
+            *told = renewed(told.as_str().expect("a token"), purpose, secret, beside.kept_at_ms).into();
+        }
+    }
+        (beside.seen, node, conversation)
+    }
 }
 
 async fn stop(cluster: &mut TestCluster) {
@@ -123,7 +188,8 @@ fn timeless(said: &Said) -> Value {
             }
         }
         Some("world.listed") => {
-            let zones = heard["worlds"][0]["zones"].as_array_mut().into_iter().flatten();
+            let worlds = heard["worlds"].as_array_mut().into_iter().flatten();
+            let zones = worlds.filter_map(|world| world["zones"].as_array_mut()).flatten();
             zones.for_each(|zone| zone["players"] = 0.into());
         }
         _ => {}
@@ -131,7 +197,7 @@ fn timeless(said: &Said) -> Value {
     heard
 }
 
-fn assert_nothing_is_refused(all: &[Said]) {
+pub(super) fn assert_nothing_is_refused(all: &[Said]) {
     for said in all {
         assert_ne!(said.heard["type"], "error", "{}: {}", said.line, said.heard);
         assert!(said.heard["http"].as_u64() < Some(400), "{}: {}", said.line, said.heard);
@@ -181,20 +247,11 @@ async fn check(builder: Builder, folder: &str) {
 }
 
 /// Writes the database of a stopped cluster into this folder, with the scripts that fit it.
-async fn keep(cluster: &TestCluster, mut told: BTreeMap<String, Value>, seen: Vec<Said>, folder: &str) {
+async fn keep(cluster: &TestCluster, told: BTreeMap<String, Value>, seen: Vec<Said>, folder: &str) {
     let kept = Kept::to_write();
     let later = [SEEN, PLAYED_ON].map(released::beside).concat();
-    told.retain(|key, _| key.ends_with(".token") || later.contains(&format!("${key}")));
-    let beside = Beside {
-        kept_at_ms: now_ms(),
-        node: cluster.node(0).name().into(),
-        settings: SETTINGS.map(|(key, value)| (key.into(), value.into())).into(),
-        told,
-        seen,
-    };
-    kept.write_json(&format!("{folder}/beside.json"), &beside);
-    kept.write_database(&format!("{folder}/database.sql"), cluster.store_url())
-        .await;
+    let beside = Beside::new(cluster, &SETTINGS, told, &later, seen);
+    beside.keep(cluster, &kept, folder).await;
     for name in [FILLED, SEEN, PLAYED_ON] {
         kept.write(name, released::beside(name));
     }
@@ -202,31 +259,10 @@ async fn keep(cluster: &TestCluster, mut told: BTreeMap<String, Value>, seen: Ve
 
 /// Starts this version on the kept database of this folder. `empty` is of a cluster without nodes: it gives the database.
 async fn check_kept(empty: Builder, kept: &Kept, folder: &str) {
-    let beside: Beside = kept.json(&format!("{folder}/beside.json"));
     let place = empty.start().await;
-    kept.load_database(&format!("{folder}/database.sql"), place.store_url(), beside.kept_at_ms)
-        .await;
-    let mut spec = NodeSpec::new(&beside.node, place.dir());
-    share_compiled(&mut spec, place.dir());
-    for (key, value) in &beside.settings {
-        spec.set(key, value);
-    }
-    let mut node = spec.set("store.url", place.store_url()).spawn();
-    node.ready().await;
-
-    let secret = beside.settings["cluster.secret"].as_bytes();
-    let mut conversation = Conversation::default();
-    conversation.told = beside.told;
-    for (key, told) in &mut conversation.told {
-        if let Some(purpose) = ["access", "resume"]
-            .iter()
-            .find(|purpose| key.ends_with(&format!(".{purpose}_token")))
-        {
-            *told = renewed(told.as_str().expect("a token"), purpose, secret, beside.kept_at_ms).into();
-        }
-    }
+    let (seen, node, mut conversation) = Beside::open(&place, kept, folder).await;
     let mut play = async |script| conversation.play(kept.text(script).leak(), &node, Encoding::Json).await;
-    assert_all_is_there(&kept.path(folder), &beside.seen, &play(SEEN).await);
+    assert_all_is_there(&kept.path(folder), &seen, &play(SEEN).await);
     assert_nothing_is_refused(&play(PLAYED_ON).await);
 }
 

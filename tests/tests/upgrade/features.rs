@@ -1,5 +1,4 @@
-//! The released version withholds passwords, audiences, marks and releases from nodes that it takes for older ones. Between it and this
-//! version they work in both directions.
+//! Passwords of rooms, audiences, marks and game releases work in both directions between the released version and this one.
 
 use rookery_tests::harness::placed::{move_to, output, pair};
 use rookery_tests::harness::{Encoding, TestCluster, eventually};
@@ -41,25 +40,10 @@ async fn passwords_audiences_marks_and_releases_work_between_both_versions() {
         .await;
 
         let queue = format!("queue-{here}");
-        let settings = format!("[queues.{queue}]\nmodule = 'tally'\n");
+        let settings = format!("node.page_headers.x-game = 'tally'\n[queues.{queue}]\nmodule = 'tally'\n");
         let release = json!({"id": format!("release-{here}"), "manifest": {"settings": settings}});
         let (status, deployed) = cluster.ops(here).post("/v1/releases", release).await;
         assert_eq!((status, &deployed["warnings"]), (200, &json!([])), "{deployed}");
         eve.ask("queue.join", json!({"queue": queue})).await.unwrap();
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs released"]
-async fn a_release_with_headers_is_refused_beside_a_released_node() {
-    let released = Released::find();
-    let cluster = TestCluster::builder(2).program_on(0, &released.program()).start().await;
-    let settings = "node.page_headers.cross-origin-opener-policy = 'same-origin'";
-    let release = json!({"id": "with-headers", "manifest": {"settings": settings}});
-    for (node, cause) in [(0, "page_headers"), (1, "upgrade all nodes first")] {
-        let (status, refusal) = cluster.ops(node).post("/v1/releases", release.clone()).await;
-        let message = refusal["message"].as_str().unwrap_or_default();
-        assert!(status == 400 && message.contains(cause), "{status} {refusal}");
-    }
-    assert_eq!(cluster.ops(1).get("/v1/releases").await.1["releases"], json!([]));
 }

@@ -18,7 +18,7 @@ use tempfile::TempDir;
 const ALL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/kept");
 
 /// The formats of all releases.
-const FORMATS: [u32; 5] = [1, 2, 6, 8, 14];
+const FORMATS: [u32; 6] = [1, 2, 6, 8, 14, 19];
 
 /// The directory in which the files of the released version stay after the tests, to become the next kept format.
 const VARIABLE: &str = "ROOKERY_KEEP";
@@ -36,11 +36,16 @@ pub(super) struct Kept {
 impl Kept {
     /// Every format in the repository.
     pub(super) fn all() -> Vec<Self> {
+        Self::since(1)
+    }
+
+    /// This format and the later ones.
+    pub(super) fn since(first: u32) -> Vec<Self> {
         let format = |number| Self {
             dir: Path::new(ALL).join(format!("format-{number}")),
             _temporary: None,
         };
-        FORMATS.map(format).into()
+        FORMATS.into_iter().filter(|number| *number >= first).map(format).collect()
     }
 
     /// A place for the files of the released version: the directory that `ROOKERY_KEEP` names, or else a temporary one.
@@ -74,6 +79,14 @@ impl Kept {
         std::fs::read(&path).unwrap_or_else(|error| panic!("{path}: {error}"))
     }
 
+    /// A file that is kept compressed as `<name>.zst`. Early formats have some of them as they are.
+    fn unpacked(&self, name: &str) -> Vec<u8> {
+        match std::fs::File::open(self.path(&format!("{name}.zst"))) {
+            Ok(file) => zstd::decode_all(file).unwrap_or_else(|error| panic!("{}: {error}", self.path(name))),
+            Err(_) => self.bytes(name),
+        }
+    }
+
     pub(super) fn text(&self, name: &str) -> String {
         String::from_utf8(self.bytes(name)).expect("the file is text")
     }
@@ -84,6 +97,11 @@ impl Kept {
 
     pub(super) fn write(&self, name: &str, content: impl AsRef<[u8]>) {
         write(&self.dir.join(name), content.as_ref());
+    }
+
+    fn write_packed(&self, name: &str, content: &[u8]) {
+        let compressed = zstd::encode_all(content, 9).expect("it is in memory");
+        self.write(&format!("{name}.zst"), compressed);
     }
 
     pub(super) fn write_json(&self, name: &str, value: &impl Serialize) {
@@ -99,23 +117,21 @@ impl Kept {
         };
         for (module, digest, component) in components {
             let file = format!("{COMPONENTS}/{module}-{}.wasm", &digest[..8]);
-            self.write(&file, &component);
+            self.write_packed(&file, &component);
             dump = dump.replace(&hex(&component), &format!("<{file}>"));
         }
-        let compressed = zstd::encode_all(dump.as_bytes(), 9).expect("it is in memory");
-        self.write(&format!("{name}.zst"), compressed);
+        self.write_packed(name, dump.as_bytes());
     }
 
     /// Fills an empty database from a dump, and sets its clock back to `kept_at_ms`, from where it runs on.
     pub(super) async fn load_database(&self, name: &str, url: &str, kept_at_ms: u64) {
-        // The dumps of format 1 are not compressed.
-        let mut dump = match std::fs::File::open(self.path(&format!("{name}.zst"))) {
-            Ok(file) => std::io::read_to_string(zstd::Decoder::new(file).expect("a decoder")).expect("a dump is text"),
-            Err(_) => self.text(name),
-        };
+        let mut dump = String::from_utf8(self.unpacked(name)).expect("a dump is text");
         for file in self.files(COMPONENTS) {
-            let file = format!("{COMPONENTS}/{file}");
-            dump = dump.replace(&format!("<{file}>"), &hex(&self.bytes(&file)));
+            let file = format!("{COMPONENTS}/{}", file.trim_end_matches(".zst"));
+            let mark = format!("<{file}>");
+            if dump.contains(&mark) {
+                dump = dump.replace(&mark, &hex(&self.unpacked(&file)));
+            }
         }
         // Leases, tickets, parties, refresh tokens, records and chat lines all expire by the view `clock`.
         let age_ms = age_ms(kept_at_ms);

@@ -1,22 +1,20 @@
 //! Nodes of a release before the previous one never share a database with this version. While they run, it migrates nothing. Once it has
-//! begun, they are locked out.
+//! begun, they are locked out: `min_build` is above their build, and their lives are over. Prepared rows stand in for those nodes.
 
 use std::path::Path;
 use std::time::Duration;
 
-use rookery_tests::harness::placed::output;
 use rookery_tests::harness::{
-    Database, Encoding, NodeSpec, PATIENCE, SqlConnection, TestCluster, eventually, rookery_binary,
+    Database, NodeSpec, PATIENCE, SqlConnection, eventually, rookery_binary,
 };
-use serde_json::json;
 
-use super::released::{Released, run};
+use super::released::run;
 
-/// The numbers of migrations of both 0.1.0, of 0.2.0, of 0.3.0 and of 0.4.0, each with the oldest version that ran on that schema.
-const SCHEMAS: [(usize, &str); 5] = [(6, "0.1.0"), (7, "0.1.0"), (20, "0.2.0"), (25, "0.3.0"), (32, "0.3.0")];
+/// The numbers of migrations of both 0.1.0, and of 0.2.0 to 0.5.0, each with the oldest version that ran on that schema.
+const SCHEMAS: [(usize, &str); 6] = [(6, "0.1.0"), (7, "0.1.0"), (20, "0.2.0"), (25, "0.3.0"), (32, "0.3.0"), (37, "0.4.0")];
 
-/// The build of 0.4.0.
-const MIN_BUILD: i64 = 10;
+/// The build of 0.5.0.
+const MIN_BUILD: i64 = 12;
 
 const RENEW: &str = "update nodes set renewed_at = (select now_ms from clock) where name in ('live', 'neighbour')";
 
@@ -40,7 +38,7 @@ async fn assert_both_refuse(url: &str, dir: &Path, nodes: &str) {
     let mut sql = SqlConnection::open(url).await;
     let tables = sql.either("select count(*) from sqlite_schema", "select count(*) from pg_tables");
     let before = (sql.number(STATE).await, sql.number(tables).await);
-    let words = format!("use this database: {nodes}. Nothing was migrated. Upgrade them to 0.4.0 first");
+    let words = format!("use this database: {nodes}. Nothing was migrated. Upgrade them to 0.5.0 first");
     let (code, logged) = migrate(url).await;
     assert!(code == Some(1) && logged.contains(&words), "{logged}");
     assert_start_fails(NodeSpec::new("newer", dir).set("store.url", url), &words).await;
@@ -57,7 +55,7 @@ async fn refuse_and_migrate(url: &str, (migrations, version): (usize, &str)) {
         ("stopped", version, "0"),
         ("crashed", version, "now_ms - 3600000"),
         ("live", version, "now_ms - 60000"),
-        ("neighbour", "0.4.0", "now_ms"),
+        ("neighbour", "0.5.0", "now_ms"),
     ] {
         sql.run(&format!(
             "insert into nodes (name, generation, client, peer, version, registered_at, renewed_at)
@@ -110,50 +108,4 @@ async fn no_postgresql_database_is_migrated_until_its_outdated_nodes_have_stoppe
         refuse_and_migrate(database.url(), schema).await;
     });
     futures_util::future::join_all(checks).await;
-}
-
-/// On SQLite a suspended process could hold the lock of the file.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs earlier, released, PostgreSQL"]
-async fn a_node_of_the_earlier_release_is_not_migrated_under_and_cannot_join_later() {
-    let (earlier, released) = (Released::earlier(), Released::find());
-    let builder = TestCluster::builder(1).postgres().program_on(0, &earlier.program());
-    let mut cluster = builder.start().await;
-    cluster.ops(0).publish(&earlier.component("ledger")).await;
-    let ana = cluster.node(0).guest(Encoding::Json).await;
-    let ledger = ana.create("ledger").await;
-    ana.join(&ledger).await.unwrap();
-    assert_both_refuse(cluster.store_url(), cluster.dir(), "node-1 (0.3.0)").await;
-    ana.send(&ledger, 1, json!({"add": 5})).await;
-    output(&ana, &ledger, |data| data["sum"] == 5).await;
-
-    // A suspended node looks like one that has crashed. When it continues, its life is over.
-    cluster.node_mut(0).stop();
-    let mut now = cluster.newcomer("now").spawn();
-    now.ready().await;
-    let mut then = cluster.newcomer("then");
-    let then = then.program(&released.program());
-    let mut then = then.set("cluster.seeds", now.peer_address()).spawn();
-    then.ready().await;
-    let ben = then.guest(Encoding::Json).await;
-    let ledger = ben.create("ledger").await;
-    ben.join(&ledger).await.unwrap();
-    cluster.node_mut(0).cont();
-    assert_eq!(cluster.node_mut(0).exited(PATIENCE).await.code(), Some(1));
-
-    // It does not start, not even under the name of a live node.
-    for name in ["node-1", "now"] {
-        let mut spec = cluster.newcomer(name);
-        let spec = spec.program(&earlier.program());
-        let refusal = format!("needs build {MIN_BUILD} or newer");
-        assert_start_fails(spec.set("cluster.seeds", now.peer_address()), &refusal).await;
-    }
-    for node in [&now, &then] {
-        eventually("the two are the cluster", async || {
-            node.ops().members("ready").await == ["now", "then"]
-        })
-        .await;
-    }
-    ben.send(&ledger, 1, json!({"add": 7})).await;
-    output(&ben, &ledger, |data| data["sum"] == 7).await;
 }

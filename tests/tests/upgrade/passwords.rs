@@ -1,19 +1,19 @@
-//! A node of the released version follows a changed password, and no function issues a reset code that it could show.
+//! A node of the released version follows a changed password, and takes a reset code that a function has issued on this version.
 
-use rookery_tests::harness::{Account, Client, Encoding, Ops, TestCluster, eventually, publish_script};
+use rookery_tests::harness::{Account, Client, Encoding, Ops, TestCluster, publish_script};
 use serde_json::json;
 
 use super::released::Released;
 
 const SCRIPT: &str = r#"export const functions = {
-  issue: (ctx, player) => ctx.resetCode(player).then(() => "issued", (error) => error.code),
+  issue: (ctx, player) => ctx.resetCode(player).then(({ code }) => code),
 };"#;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
-async fn the_released_version_follows_a_change_and_functions_issue_no_code_beside_it() {
+async fn the_released_version_follows_a_change_and_takes_a_reset_code_of_this_version() {
     let released = Released::find();
-    let mut cluster = TestCluster::builder(2).program_on(1, &released.program()).start().await;
+    let cluster = TestCluster::builder(2).program_on(1, &released.program()).start().await;
     let [new, old] = [0, 1].map(|node| cluster.node(node).client_address());
     let thief = Account::guest(old).await;
     let stolen = Client::open(old, Encoding::Json, &thief).await;
@@ -31,12 +31,10 @@ async fn the_released_version_follows_a_change_and_functions_issue_no_code_besid
     let file = cluster.dir().join("recovery.ts");
     std::fs::write(&file, SCRIPT).unwrap();
     publish_script(&cluster, file).await;
-    let (ops, call) = (cluster.ops(0), json!({"data": thief.player}));
-    let issue = async || ops.post("/v1/functions/recovery/issue", call.clone()).await.1["data"].take();
-    assert_eq!(issue().await, "unavailable");
-    cluster.node_mut(1).kill();
-    eventually("codes are issued without the older node", async || {
-        issue().await == "issued"
-    })
-    .await;
+    let call = json!({"data": thief.player});
+    let (_, issued) = cluster.ops(0).post("/v1/functions/recovery/issue", call).await;
+    let reset = json!({"code": issued["data"], "password": "a third horse"});
+    let (status, answer) = Ops::new(old).post("/v1/auth/reset", reset).await;
+    assert_eq!(status, 200, "{issued} {answer}");
+    assert_eq!(Ops::new(new).post("/v1/auth/login", login("a third horse")).await.0, 200);
 }

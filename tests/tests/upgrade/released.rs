@@ -8,9 +8,6 @@ use rookery_tests::harness::NodeSpec;
 /// The directory that `scripts/tools/released` made: `rookery`, and `source` with the repository as it was released.
 const VARIABLE: &str = "ROOKERY_RELEASED";
 
-/// Names the directory of 0.3.0, made by `scripts/tools/released --earlier`.
-const EARLIER: &str = "ROOKERY_EARLIER";
-
 #[derive(Debug, Clone)]
 pub(super) struct Released {
     dir: PathBuf,
@@ -23,26 +20,20 @@ impl Released {
         Self { dir: dir.into() }
     }
 
-    /// 0.3.0, whose nodes are locked out. Mark the test as ignored, with the reason "needs earlier".
-    pub(super) fn earlier() -> Self {
-        let dir = std::env::var_os(EARLIER).expect("`scripts/test all` builds 0.3.0");
-        Self { dir: dir.into() }
-    }
-
     pub(super) fn program(&self) -> PathBuf {
         self.dir.join("rookery")
     }
 
-    /// A file of the repository as it was released. Paths are those of e088785c: check them when another commit is released.
+    /// A file of the repository as it was released. Paths are those of 3254a044: check them when another commit is released.
     pub(super) fn source(&self, path: &str) -> String {
         let path = self.dir.join("source").join(path);
         std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
     }
 
-    /// A component as it was published then: an example's, a guest's of the tests, or `tally`, which that version builds.
+    /// A component as it was published then: an example's, a guest's of the tests, or a script of this folder, which that version builds.
     pub(super) fn component(&self, name: &str) -> Vec<u8> {
-        if name == "tally" {
-            return self.build(beside("tally.ts"));
+        if ["tally", "farm"].contains(&name) {
+            return self.build(beside(&format!("{name}.ts")));
         }
         let folders = ["examples", "tests/guests"].map(|folder| self.dir.join("source").join(folder));
         let files = folders.map(|folder| folder.join(name).join(format!("{name}.wasm")));

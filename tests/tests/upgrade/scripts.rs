@@ -4,7 +4,7 @@
 use std::process::Command;
 
 use rookery_features::full_scale;
-use rookery_tests::harness::{Encoding, TestCluster, rookery_binary, until};
+use rookery_tests::harness::{Encoding, TestCluster, rookery_binary};
 use serde_json::json;
 
 use super::released::{Released, printed};
@@ -33,49 +33,6 @@ async fn the_released_version_plays_a_script_and_this_one_replays_that() {
     .await;
     // It fails unless it comes to the recorded state.
     printed(rookery_binary(), &["match", "replay", &file, "--diff"]).await;
-}
-
-/// The last digits of these results have differed between engines.
-const COMPUTES: &str = "export default class {
-  static manifest = { name: 'computes' };
-  results = [];
-  message(ctx, from, x) {
-    this.results.push(Math.sin(24 * x), Math.cos(6 * x), Math.exp(19 * x), Math.log(3 * x), (13 * x) ** 0.3, Math.hypot(x, 1.5), 2 ** -44 * x);
-    ctx.send(from, this.results.join(' '));
-  }
-}";
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs earlier"]
-async fn a_module_and_its_recording_keep_the_math_of_their_engine() {
-    let earlier = Released::earlier();
-    let (program, component) = (earlier.program(), earlier.build(COMPUTES));
-    let play = async |cluster: &TestCluster| {
-        cluster.node(0).ops().publish(&component).await;
-        let player = cluster.node(0).guest(Encoding::Json).await;
-        let target = player.create("computes").await;
-        player.join(&target).await.unwrap();
-        player.send_unnumbered(&target, json!(1)).await;
-        let results = player.push_of("match.data").await["data"].take();
-        (player, target, results.as_str().expect("a text").to_owned())
-    };
-    let (_, _, results) = play(&TestCluster::builder(1).start().await).await;
-
-    let cluster = TestCluster::builder(1).program_on(0, &program).start().await;
-    let (player, target, results_then) = play(&cluster).await;
-    assert_eq!(results, results_then);
-    let ops = format!("http://{}", cluster.node(0).ops_address());
-    let dir = tempfile::tempdir().expect("a directory");
-    let file = dir.path().join("computes.recording").display().to_string();
-    let then = until("an input lies after the recording's base", async || {
-        player.send_unnumbered(&target, json!(1)).await;
-        printed(&program, &["match", "export", &target, "--out", &file, "--ops", &ops]).await;
-        Some(printed(&program, &["match", "replay", &file, "--effects"]).await).filter(|then| then.contains(&results))
-    })
-    .await;
-    let now = printed(rookery_binary(), &["match", "replay", &file, "--effects", "--diff"]).await;
-    assert!(now.contains(&results), "{now}");
-    assert_eq!(now.lines().last(), then.lines().last(), "the hash");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -22,7 +22,7 @@ const START_POSTGRES: &str = "begin; select pg_advisory_xact_lock(hashtextextend
 
 /// The prober states the previous release, since no migration begins beside an older one.
 const REGISTER: &str = "insert into nodes (name, generation, client, peer, version, registered_at, renewed_at)
-                        select 'older', now_ms, '', '', '0.4.0', now_ms, now_ms from clock where true
+                        select 'older', now_ms, '', '', '0.5.0', now_ms, now_ms from clock where true
                         on conflict (name) do update set renewed_at = excluded.renewed_at";
 
 const RENEW: &str = "update nodes set renewed_at = (select now_ms from clock) where name = 'older'";
