@@ -666,7 +666,7 @@ impl Operations for Operator {
             self.parts.matches.upgrade_stranded(&row, to, care).await?;
             self.announce(&row.module);
         } else {
-            self.parts.matches.upgrade_match_with(&row, to, care).await?;
+            self.parts.matches.upgrade_match(&row, to, care).await?;
         }
         let (owner, view) = (&row.configuration.owner.name, PeerRequest::View { target: row.id });
         let last = match is_stranded {

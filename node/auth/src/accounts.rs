@@ -383,16 +383,7 @@ impl Accounts {
     }
 
     /// Opens an account with a unique name and a password.
-    pub async fn register(&self, name: &str, password: &str) -> Result<IssuedTokens, AuthError> {
-        self.register_from(name, password, UNKNOWN_ADDRESS).await
-    }
-
-    pub(super) async fn register_from(
-        &self,
-        name: &str,
-        password: &str,
-        from: IpAddr,
-    ) -> Result<IssuedTokens, AuthError> {
+    pub(super) async fn register(&self, name: &str, password: &str, from: IpAddr) -> Result<IssuedTokens, AuthError> {
         match &self.policy {
             OpenPolicy::Open => {}
             OpenPolicy::Closed => return Err(CLOSED),
@@ -421,11 +412,7 @@ impl Accounts {
     }
 
     /// Signs a player in by name and password.
-    pub async fn login(&self, name: &str, password: &str) -> Result<IssuedTokens, AuthError> {
-        self.login_from(name, password, UNKNOWN_ADDRESS).await
-    }
-
-    pub(super) async fn login_from(&self, name: &str, password: &str, from: IpAddr) -> Result<IssuedTokens, AuthError> {
+    pub(super) async fn login(&self, name: &str, password: &str, from: IpAddr) -> Result<IssuedTokens, AuthError> {
         if let OpenPolicy::External { .. } = &self.policy {
             return Err(EXTERNAL);
         }

@@ -94,7 +94,7 @@ async fn guest(State(accounts): State<Arc<Accounts>>, address: Address, body: Bo
 async fn register(State(accounts): State<Arc<Accounts>>, address: Address, body: Body) -> Result<Response, AuthError> {
     accounts.admit(ip(address))?;
     let PasswordRequest { name, password } = read(body)?;
-    Ok(answer(accounts.register_from(&name, &password, ip(address)).await?))
+    Ok(answer(accounts.register(&name, &password, ip(address)).await?))
 }
 
 /// The guest is the one of the access token in the header.
@@ -107,13 +107,13 @@ async fn claim(
     accounts.admit(ip(address))?;
     let PasswordRequest { name, password } = read(body)?;
     let token = bearer(&headers).ok_or(TokenError::Malformed)?;
-    Ok(answer(accounts.claim_from(token, &name, &password, ip(address)).await?))
+    Ok(answer(accounts.claim(token, &name, &password, ip(address)).await?))
 }
 
 async fn login(State(accounts): State<Arc<Accounts>>, address: Address, body: Body) -> Result<Response, AuthError> {
     accounts.admit(ip(address))?;
     let PasswordRequest { name, password } = read(body)?;
-    Ok(answer(accounts.login_from(&name, &password, ip(address)).await?))
+    Ok(answer(accounts.login(&name, &password, ip(address)).await?))
 }
 
 async fn refresh(State(accounts): State<Arc<Accounts>>, address: Address, body: Body) -> Result<Response, AuthError> {

@@ -57,18 +57,8 @@ impl Leaderboards {
         }
     }
 
-    /// Returns one page of a board.
-    pub async fn page(&self, namespace: &str, query: &Query) -> Result<LeaderboardPage, Fault> {
-        self.page_for(namespace, query, None).await
-    }
-
     /// Returns one page of a board. For a job, earlier periods count from `due_ms`.
-    pub(crate) async fn page_for(
-        &self,
-        namespace: &str,
-        query: &Query,
-        due_ms: Option<u64>,
-    ) -> Result<LeaderboardPage, Fault> {
+    pub async fn page(&self, namespace: &str, query: &Query, due_ms: Option<u64>) -> Result<LeaderboardPage, Fault> {
         let view = match &query.view {
             View::Top { .. } => BoardView::Top,
             View::Around(_) => BoardView::Around,

@@ -115,7 +115,7 @@ impl Backend {
                 let (counters, more) = store.read_counters((namespace, &owner), "", COUNTERS_MAX).await?;
                 requests::counters(&counters, more.is_some(), &owner, seen)?
             }
-            Read::Leaderboard(query) => json_of(&self.leaderboards.page_for(namespace, &query, due_ms).await?),
+            Read::Leaderboard(query) => json_of(&self.leaderboards.page(namespace, &query, due_ms).await?),
             Read::Scores(asked) => self.leaderboards.scores(namespace, &asked, due_ms, seen).await?,
             Read::Relations(player, kind, paging) => json_of(&store.relations_of(player, kind, paging).await?),
             Read::Members(group, shown, paging) => {

@@ -428,13 +428,8 @@ impl Executor {
         self.control(match_id, ControlCommand::Fenced { epoch });
     }
 
-    /// The store has answered the end of a match under this epoch.
-    pub fn end_written(&self, match_id: MatchId, epoch: u64) {
-        self.end_written_with(match_id, epoch, None);
-    }
-
-    /// As [`Executor::end_written`], with the reason why players cannot count on the match's last commits.
-    pub fn end_written_with(&self, match_id: MatchId, epoch: u64, commits: Option<LastCommits>) {
+    /// Tells a match that the store has written its end under this epoch. `commits` says why players cannot count on its last commits.
+    pub fn end_written(&self, match_id: MatchId, epoch: u64, commits: Option<LastCommits>) {
         self.control(match_id, ControlCommand::EndWritten { epoch, commits });
     }
 

@@ -427,7 +427,7 @@ async fn write_ends(
                     let (match_id, epoch) = (end.match_id, end.epoch);
                     tokio::join!(logs.write_of(match_id), recorder.write_of(match_id));
                     let commits = write_end(&context, &records, &logs, end).await;
-                    executor.end_written_with(match_id, epoch, commits);
+                    executor.end_written(match_id, epoch, commits);
                 });
             }
             Some(_) = writing.join_next() => {}

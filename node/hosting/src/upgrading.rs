@@ -62,15 +62,7 @@ impl Matches {
     /// # Errors
     /// Why the match keeps its version: `match.closed`, `match.refused` (with the `reason`), `module.not_found`,
     /// `module.invalid`, `unavailable`.
-    pub async fn upgrade_match(self: &Arc<Self>, row: &MatchRow, digest: Digest) -> Result<(), Refusal> {
-        self.upgrade_match_with(row, digest, Care::Tried).await
-    }
-
-    /// Like [`Matches::upgrade_match`], with or without precautions.
-    ///
-    /// # Errors
-    /// As there.
-    pub async fn upgrade_match_with(&self, row: &MatchRow, digest: Digest, care: Care) -> Result<(), Refusal> {
+    pub async fn upgrade_match(&self, row: &MatchRow, digest: Digest, care: Care) -> Result<(), Refusal> {
         if !row.status.is_live() {
             return Err(Refusal::new(ErrorCode::MatchClosed, "the match is over").with("status", row.status.as_str()));
         }
@@ -121,13 +113,7 @@ impl Matches {
 
 /// Upgrades a match of this node.
 #[boxed]
-pub async fn upgrade(matches: Arc<Matches>, match_id: MatchId, digest: Digest) -> PeerAnswer {
-    upgrade_with(matches, match_id, digest, Care::Tried).await
-}
-
-/// Like [`upgrade`], with or without precautions.
-#[boxed]
-pub async fn upgrade_with(matches: Arc<Matches>, match_id: MatchId, digest: Digest, care: Care) -> PeerAnswer {
+pub async fn upgrade(matches: Arc<Matches>, match_id: MatchId, digest: Digest, care: Care) -> PeerAnswer {
     if matches.executor.epoch_of(match_id).is_none() {
         return PeerAnswer::NotHere;
     }

@@ -319,7 +319,7 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
             target: match_id,
             digest,
             force,
-        } => upgrading::upgrade_with(Arc::clone(&node.matches), match_id, digest, upgrading::Care::of(force)).await,
+        } => upgrading::upgrade(Arc::clone(&node.matches), match_id, digest, upgrading::Care::of(force)).await,
         PeerRequest::Signal { target: match_id, data } => {
             match tokio::time::timeout(SIGNAL_WITHIN, node.matches.executor().signal(match_id, data)).await {
                 Ok(Some(Ok(()))) => PeerAnswer::Done,

@@ -88,17 +88,8 @@ impl Store {
     }
 
     /// Ends a match as [`Store::finish_match`] does, and applies its last commits in the same transaction. A refused commit does not keep
-    /// the match from ending, and marks its row. Only the call that ends the match applies the commits and returns their outcomes. May be
-    /// repeated.
-    pub async fn finish_match_with(
-        &self,
-        finish: Finish,
-        commits: Vec<Commit>,
-    ) -> Result<(Cas, Vec<Committed>), StoreError> {
-        self.finish_match_marking(finish, commits, None).await
-    }
-
-    /// Ends a match as [`Store::finish_match_with`] does. `unread` is the error of a further last commit, which was malformed.
+    /// the match from ending, and marks its row. `unread` is the error of a further last commit, which was malformed. Only the call that
+    /// ends the match applies the commits and returns their outcomes. May be repeated.
     pub async fn finish_match_marking(
         &self,
         finish: Finish,

@@ -32,7 +32,7 @@ impl HeldCredential {
     }
 }
 
-/// The outcome of [`Store::link_credential`]. Only after `Done` anything was written.
+/// The outcome of [`Store::link_credential_on`]. Only after `Done` anything was written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Linking {
     /// The player has the credential, now or from before.
@@ -45,14 +45,14 @@ pub enum Linking {
     UnknownPlayer,
 }
 
-/// The credentials that [`Store::unlink_credentials`] removes.
+/// The credentials that [`Store::unlink_credentials_on`] removes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Unlink<'a> {
     Provider(&'a str),
     Devices,
 }
 
-/// The outcome of [`Store::unlink_credentials`]. Only after `Done` anything was written.
+/// The outcome of [`Store::unlink_credentials_on`]. Only after `Done` anything was written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Unlinking {
     /// The player has no such credential, now or from before.
@@ -103,15 +103,6 @@ impl Store {
         Ok(held)
     }
 
-    /// Gives a password's credential a second key, unless another has that. Nodes need none: it remains for programs that call it.
-    #[near]
-    pub async fn spell_password_key(&self, key: &str, spelling: &str) -> Result<(), StoreError> {
-        self.write("link_credential", async |transaction| {
-            transaction.change(&SPELL, args![key, spelling]).await.map(drop)
-        })
-        .await
-    }
-
     /// Changes the key of a provider's credential, unless the new key is in use. May be repeated.
     #[near]
     pub async fn move_provider_key(&self, from: &str, to: &str) -> Result<(), StoreError> {
@@ -121,17 +112,7 @@ impl Store {
         .await
     }
 
-    /// Gives a player a device or a provider's subject. May be repeated.
-    pub async fn link_credential(
-        &self,
-        player: PlayerId,
-        kind: CredentialKind,
-        key: &str,
-    ) -> Result<Linking, StoreError> {
-        self.link_credential_on(player, kind, key, None).await
-    }
-
-    /// Links as [`Store::link_credential`] does. The player counts as unknown if the sign-in that asks was revoked.
+    /// Gives a player a device or a provider's subject. May be repeated. The player counts as unknown if the sign-in that asks was revoked.
     #[near]
     pub async fn link_credential_on(
         &self,
@@ -160,12 +141,8 @@ impl Store {
         }
     }
 
-    /// Removes credentials of a player, and makes the provider's tokens due for revocation. May be repeated.
-    pub async fn unlink_credentials(&self, player: PlayerId, which: Unlink<'_>) -> Result<Unlinking, StoreError> {
-        self.unlink_credentials_on(player, which, None).await
-    }
-
-    /// Unlinks as [`Store::unlink_credentials`] does. The player counts as unknown if the sign-in that asks was revoked.
+    /// Removes credentials of a player, and makes the provider's tokens due for revocation. May be repeated. The player counts as unknown
+    /// if the sign-in that asks was revoked.
     #[near]
     pub async fn unlink_credentials_on(
         &self,

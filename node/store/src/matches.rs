@@ -273,20 +273,12 @@ const FIND_NAME: Sql = Sql::both(concat!(
     " from names n join matches m on m.id = n.match_id where n.name = $1 and m.ended_at is null limit 1"
 ));
 
-const LIST_LIVE: Sql = Sql::both(concat!(
-    "select ",
-    columns!(),
-    " from matches m where m.ended_at is null and m.id > $1 order by m.id limit $2"
-));
-
 const STARTING_OF: Sql = Sql::both(concat!(
     "select ",
     columns!(),
     " from matches m where m.owner = $1 and m.owner_generation = $2 and m.status = 'starting' and m.ended_at is null
       and m.id > $3 order by m.id limit $4"
 ));
-
-const COUNT_ALIVE: Sql = Sql::both("select count(*) as alive from matches where creator = $1 and ended_at is null");
 
 const CLEAR_QUICK_KEY: Sql = Sql::both("update matches set quick_key = null where id = $1 returning id");
 
@@ -390,12 +382,6 @@ impl Store {
         rows.first().map(match_row).transpose()
     }
 
-    /// Live matches after this id, ordered by id.
-    pub async fn list_live_matches(&self, after: Option<MatchId>, limit: u32) -> Result<Vec<MatchRow>, StoreError> {
-        let after = after.map(|id| id.to_string()).unwrap_or_default();
-        self.list(&LIST_LIVE, args![after, limit]).await
-    }
-
     /// The matches after this id that this life of a node must start, ordered by id. The message to start one may be
     /// lost, so the node also looks here.
     pub async fn starting_of(
@@ -407,14 +393,6 @@ impl Store {
         let after = after.map(|id| id.to_string()).unwrap_or_default();
         let args = args![owner.name.as_str(), owner.generation, after, limit];
         self.list(&STARTING_OF, args).await
-    }
-
-    /// How many live matches a player created.
-    pub async fn count_alive_created_by(&self, player: PlayerId) -> Result<u64, StoreError> {
-        let rows = self
-            .read("list_matches", &COUNT_ALIVE, args![player.to_string()])
-            .await?;
-        rows.first().map_or(Ok(0), |row| row.unsigned("alive"))
     }
 
     /// Removes a match's quick key because it is full or closed, so that the next `match.quick` can create another one.

@@ -295,13 +295,7 @@ const LIST: Sql =
 
 #[boxed]
 impl Store {
-    /// Stores a component with its signature and makes it the newest of its name.
-    pub async fn put_module(&self, module: &NewModule, limits: ModuleLimits) -> Result<ModulePut, StoreError> {
-        let put = self.put_module_with(module, limits, &Definitions::default()).await?;
-        Ok(put.expect("only a board can be refused"))
-    }
-
-    /// Stores a component as [`Store::put_module`] does, and defines its leaderboards in the same transaction.
+    /// Stores a component with its signature, makes it the newest of its name, and defines its leaderboards in the same transaction.
     #[near]
     pub async fn put_module_with(
         &self,
@@ -425,15 +419,8 @@ impl Store {
         rows.first().map(module_row).transpose()
     }
 
-    /// Makes a stored version the newest of its name, if `from` still is. Returns whether it is the newest now.
-    pub async fn move_module_head(&self, name: &str, from: &Digest, to: &Digest) -> Result<bool, StoreError> {
-        let moved = self
-            .move_module_head_with(name, from, to, &Definitions::default())
-            .await?;
-        Ok(moved.expect("only a board can be refused"))
-    }
-
-    /// Moves the head as [`Store::move_module_head`] does, and defines the version's leaderboards in the same transaction.
+    /// Makes a stored version the newest of its name if `from` still is, and defines its leaderboards in the same transaction. Returns
+    /// whether it is the newest now.
     #[near]
     pub async fn move_module_head_with(
         &self,

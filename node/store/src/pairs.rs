@@ -128,13 +128,8 @@ const DISSOLVE: Sql = Sql {
 
 #[boxed]
 impl Store {
-    /// Changes those rows of running matches that still equal `from` in every part. Whether a swap has happened shows in the row, so this
-    /// may be repeated.
-    pub async fn swap_all(&self, swaps: &[(MatchId, &Swap<NodeLife>)]) -> Result<(), StoreError> {
-        self.swap_and_read(swaps, &[]).await.map(drop)
-    }
-
-    /// Does what [`Store::swap_all`] does, and returns the rows of `ids` as they are afterwards.
+    /// Changes the owner and backup of each running match whose row still equals its swap's `from`, and returns the rows of `ids` as they
+    /// are afterwards. The row shows whether a swap has happened, so this may be repeated.
     pub async fn swap_and_read(
         &self,
         swaps: &[(MatchId, &Swap<NodeLife>)],
@@ -195,14 +190,9 @@ impl Store {
             .collect()
     }
 
-    /// Takes the backup out of the rows of which both nodes have been superseded or have let this lease expire. Saved matches are then taken
-    /// over like any other without a backup. The others are lost, and are returned to the node that marked them.
-    pub async fn dissolve_dead_pairs(&self, lease_ms: u64) -> Result<Vec<MatchId>, StoreError> {
-        self.dissolve_dead_pairs_except(lease_ms, &[]).await
-    }
-
-    /// Does what [`Store::dissolve_dead_pairs`] does, but spares the matches of which one of these lives is the owner or the backup. Zones
-    /// are not spared, and `stored` matches only for three minutes.
+    /// Removes the backup from matches whose owner and backup have both been superseded or have let this lease expire. Saved matches are
+    /// then taken over like any other without a backup. The others are lost, and are returned to the node that marked them. A match is left
+    /// alone if one of the spared nodes is its owner or backup, except for zones, and for `stored` matches after three minutes.
     #[near]
     pub async fn dissolve_dead_pairs_except(
         &self,

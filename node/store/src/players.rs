@@ -302,12 +302,8 @@ impl Store {
         rows.first().map(player_row).transpose()
     }
 
-    /// Starts a family of tokens for a player who signed in.
-    pub async fn start_family(&self, player: PlayerId, family: &NewFamily) -> Result<(), StoreError> {
-        self.start_family_on(player, family, None).await.map(drop)
-    }
-
-    /// Starts a family of tokens, unless the proof of the sign-in does not hold any more. Returns whether it has.
+    /// Starts a family of refresh tokens for a player who signed in, unless the proof of the sign-in no longer holds. Returns whether it
+    /// did.
     #[near]
     pub async fn start_family_on(
         &self,

@@ -81,12 +81,8 @@ impl Store {
         rows.iter().map(entry).collect()
     }
 
-    /// Some pieces after this number, in the order in which they were written. One may come twice, if a write was repeated.
-    pub async fn read_recording_pieces(&self, id: MatchId, after: u64) -> Result<Vec<StoredPiece>, StoreError> {
-        self.read_recording_page(id, after, PIECES_AT_ONCE.into()).await
-    }
-
-    /// The same, with no more than `count` pieces.
+    /// Reads up to `count` pieces of a recording after this number, in the order in which they were written. One may come twice, if a write
+    /// was repeated.
     pub async fn read_recording_page(
         &self,
         id: MatchId,

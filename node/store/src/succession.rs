@@ -394,13 +394,8 @@ impl Store {
         rows.first().map_or(Ok(0), |row| row.unsigned("unleased"))
     }
 
-    /// Marks named matches as lost whose owner's lease has expired and that have no saved state. Any node may request
-    /// this; each match is returned to the one that marked it.
-    pub async fn lose_unleased(&self, lease_ms: u64) -> Result<Vec<MatchId>, StoreError> {
-        self.lose_unleased_except(lease_ms, &[]).await
-    }
-
-    /// Does what [`Store::lose_unleased`] does, but not to the matches of these lives.
+    /// Marks named matches as lost if their owner's lease has expired and they have no saved state, except the matches of the spared nodes.
+    /// Any node may request this; each match is returned to the one that marked it.
     #[near]
     pub async fn lose_unleased_except(&self, lease_ms: u64, spared: &[NodeLife]) -> Result<Vec<MatchId>, StoreError> {
         self.write_by_lease("lose_matches", lease_ms, async |transaction, lease_ms| {

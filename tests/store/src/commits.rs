@@ -143,7 +143,7 @@ async fn commits_in_one_transaction_come_out_as_one_after_the_other(place: &Plac
             commits.push(commit);
         }
         let id = store.create_match(new_match()).await.unwrap().id;
-        let (_, outcomes) = store.finish_match_with(end_of(id, 1), commits).await.unwrap();
+        let (_, outcomes) = store.finish_match_marking(end_of(id, 1), commits, None).await.unwrap();
         let word = |outcome: &Committed| match outcome {
             Committed::Applied(_) => "applied".into(),
             Committed::Repeat(_) | Committed::Reused { .. } => "repeat".into(),
@@ -197,7 +197,7 @@ async fn the_last_commits_of_a_match_share_the_transaction_of_its_end(place: &Pl
     let store = place.open().await;
     let id = store.create_match(new_match()).await.unwrap().id;
     let last = || vec![commit(&[], &[add("a", -1)]), commit(&[], &[add("a", 10)])];
-    let (ended, outcomes) = store.finish_match_with(end_of(id, 2), last()).await.unwrap();
+    let (ended, outcomes) = store.finish_match_marking(end_of(id, 2), last(), None).await.unwrap();
     assert!(
         matches!(ended, Cas::Superseded(_)) && outcomes.is_empty(),
         "another epoch"
@@ -209,18 +209,21 @@ async fn the_last_commits_of_a_match_share_the_transaction_of_its_end(place: &Pl
         renamed.await.unwrap();
     };
     rename("alter table ledger rename to away").await;
-    store.finish_match_with(end_of(id, 1), last()).await.unwrap_err();
+    store
+        .finish_match_marking(end_of(id, 1), last(), None)
+        .await
+        .unwrap_err();
     assert!(row(&store, id).await.status.is_live());
     rename("alter table away rename to ledger").await;
     assert_eq!(gold(&store, "a").await, 0);
 
-    let (ended, outcomes) = store.finish_match_with(end_of(id, 1), last()).await.unwrap();
+    let (ended, outcomes) = store.finish_match_marking(end_of(id, 1), last(), None).await.unwrap();
     assert!(matches!(
         (ended, &outcomes[..]),
         (Cas::Done, [Committed::Refused(_), Committed::Applied(_)])
     ));
     assert_eq!(
-        store.finish_match_with(end_of(id, 1), last()).await.unwrap(),
+        store.finish_match_marking(end_of(id, 1), last(), None).await.unwrap(),
         (Cas::Done, Vec::new())
     );
     assert_eq!(amounts(&store, "a").await, [10]);

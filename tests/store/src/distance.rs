@@ -31,7 +31,10 @@ async fn a_far_store_opens_and_ends_a_match_with_a_prize_at_the_first_attempt() 
     let far = open(proxy.url()).await.unwrap();
     assert!(far.distance() >= delay * 2);
     let prize = commits::commit(&["prize"], &[commits::add(&player_id().to_string(), 5)]);
-    let (ended, paid) = far.finish_match_with(end_of(new.id, 1), vec![prize]).await.unwrap();
+    let (ended, paid) = far
+        .finish_match_marking(end_of(new.id, 1), vec![prize], None)
+        .await
+        .unwrap();
     assert!(matches!((ended, &paid[..]), (Cas::Done, [Committed::Applied(_)])));
 }
 

@@ -285,7 +285,11 @@ async fn a_webhook_that_is_made_again_has_the_same_id_exactly_if_it_says_the_sam
             ..end_of(id, 1)
         };
         assert_eq!(
-            store.finish_match_with(end, vec![commit.unwrap()]).await.unwrap().0,
+            store
+                .finish_match_marking(end, vec![commit.unwrap()], None)
+                .await
+                .unwrap()
+                .0,
             Cas::Done
         );
         BTreeSet::from_iter(ids(&store, &query(None)).await)
@@ -360,7 +364,11 @@ async fn a_schedule_steps_once_and_only_by_the_current_version(place: &Place) {
             names_max: 9,
             versions_max: 9,
         };
-        store.put_module(&module, room).await.unwrap();
+        store
+            .put_module_with(&module, room, &Definitions::default())
+            .await
+            .unwrap()
+            .unwrap();
         module.digest
     };
     let rule = |rule: &str| [("nightly".to_owned(), rule.to_owned())];

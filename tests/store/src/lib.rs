@@ -35,6 +35,13 @@ impl Statements for Store {
     }
 }
 
+/// The ids of all matches that have not ended.
+async fn live_ids(store: &Store) -> Vec<MatchId> {
+    const LIVE: Sql = Sql::both("select id from matches where ended_at is null order by id");
+    let rows = Statements::read(store, &LIVE, Vec::new()).await.unwrap();
+    rows.iter().map(|row| row.parse("id").unwrap()).collect()
+}
+
 /// The database of one test.
 struct Place {
     url: String,

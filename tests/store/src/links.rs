@@ -3,7 +3,7 @@
 use super::*;
 
 suite! {
-    a_key_is_spelled_or_moved_and_never_taken_from_another,
+    a_key_is_moved_and_never_taken_from_another,
     of_links_that_race_one_wins,
     of_unlinks_that_race_one_leaves_the_last_credential,
     a_token_is_due_after_unlinking_and_one_node_gets_it,
@@ -34,8 +34,8 @@ async fn of_links_that_race_one_wins(place: &Place) {
             provider_key("steam", &format!("{round}")),
         );
         let outcomes = tokio::join!(
-            a.link_credential(ana, EXTERNAL, &key),
-            b.link_credential(ben, EXTERNAL, &key)
+            a.link_credential_on(ana, EXTERNAL, &key, None),
+            b.link_credential_on(ben, EXTERNAL, &key, None)
         );
         let (winner, loser) = match (outcomes.0.unwrap(), outcomes.1.unwrap()) {
             (Linking::Done, Linking::Taken) => (ana, ben),
@@ -46,13 +46,16 @@ async fn of_links_that_race_one_wins(place: &Place) {
             a.find_credential(EXTERNAL, &key).await.unwrap().unwrap().player.id,
             winner
         );
-        assert_eq!(a.link_credential(winner, EXTERNAL, &key).await.unwrap(), Linking::Done);
+        assert_eq!(
+            a.link_credential_on(winner, EXTERNAL, &key, None).await.unwrap(),
+            Linking::Done
+        );
 
         // Two subjects of one provider, for one player.
         let [one, two] = ["a", "b"].map(|subject| provider_key("steam", &format!("{subject}{round}")));
         let outcomes = tokio::join!(
-            a.link_credential(loser, EXTERNAL, &one),
-            b.link_credential(loser, EXTERNAL, &two)
+            a.link_credential_on(loser, EXTERNAL, &one, None),
+            b.link_credential_on(loser, EXTERNAL, &two, None)
         );
         let outcomes = [outcomes.0.unwrap(), outcomes.1.unwrap()];
         assert!(
@@ -61,12 +64,14 @@ async fn of_links_that_race_one_wins(place: &Place) {
         );
         assert_eq!(a.held_credentials(loser).await.unwrap().len(), 1);
     }
-    let nobody = a.link_credential(player_id(), CredentialKind::Device, "phone").await;
+    let nobody = a
+        .link_credential_on(player_id(), CredentialKind::Device, "phone", None)
+        .await;
     assert_eq!(nobody.unwrap(), Linking::UnknownPlayer);
     let ana = guest(&a).await;
     for device in 0..=16 {
         let linked = a
-            .link_credential(ana, CredentialKind::Device, &device.to_string())
+            .link_credential_on(ana, CredentialKind::Device, &device.to_string(), None)
             .await;
         assert_eq!(
             linked.unwrap(),
@@ -83,13 +88,15 @@ async fn of_unlinks_that_race_one_leaves_the_last_credential(place: &Place) {
     let (a, b) = (place.open().await, place.open().await);
     for round in 0..8 {
         let (ana, id) = (guest(&a).await, round.to_string());
-        a.link_credential(ana, EXTERNAL, &provider_key("steam", &id))
+        a.link_credential_on(ana, EXTERNAL, &provider_key("steam", &id), None)
             .await
             .unwrap();
-        a.link_credential(ana, CredentialKind::Device, &id).await.unwrap();
+        a.link_credential_on(ana, CredentialKind::Device, &id, None)
+            .await
+            .unwrap();
         let outcomes = tokio::join!(
-            a.unlink_credentials(ana, Unlink::Provider("steam")),
-            b.unlink_credentials(ana, Unlink::Devices)
+            a.unlink_credentials_on(ana, Unlink::Provider("steam"), None),
+            b.unlink_credentials_on(ana, Unlink::Devices, None)
         );
         let outcomes = [outcomes.0.unwrap(), outcomes.1.unwrap()];
         assert!(
@@ -97,7 +104,9 @@ async fn of_unlinks_that_race_one_leaves_the_last_credential(place: &Place) {
             "{outcomes:?}"
         );
         assert_eq!(
-            a.unlink_credentials(ana, Unlink::Provider("other\0")).await.unwrap(),
+            a.unlink_credentials_on(ana, Unlink::Provider("other\0"), None)
+                .await
+                .unwrap(),
             Unlinking::Done
         );
         assert_eq!(a.held_credentials(ana).await.unwrap().len(), 1);
@@ -118,14 +127,18 @@ async fn a_token_is_due_after_unlinking_and_one_node_gets_it(place: &Place) {
         due.map(|due| (due.token.token, due.attempt))
     };
     let link = async |text: &str| {
-        a.link_credential(ana, EXTERNAL, &key).await.unwrap();
+        a.link_credential_on(ana, EXTERNAL, &key, None).await.unwrap();
         a.keep_provider_token(ana, &key, &token(text)).await.unwrap();
     };
-    a.link_credential(ana, CredentialKind::Device, "phone").await.unwrap();
+    a.link_credential_on(ana, CredentialKind::Device, "phone", None)
+        .await
+        .unwrap();
     link("first").await;
     link("second").await;
     assert_eq!(claim(&a, 0).await, None);
-    a.unlink_credentials(ana, Unlink::Provider("apple")).await.unwrap();
+    a.unlink_credentials_on(ana, Unlink::Provider("apple"), None)
+        .await
+        .unwrap();
     assert!(a.claim_provider_token(&["other"], 0, 0).await.unwrap().is_none());
     assert_eq!(claim(&a, 0).await, Some(("second".into(), 1)));
     let (here, there) = tokio::join!(claim(&a, 600_000), claim(&b, 600_000));
@@ -135,7 +148,9 @@ async fn a_token_is_due_after_unlinking_and_one_node_gets_it(place: &Place) {
     link("third").await;
     a.delete_provider_token(&token("second")).await.unwrap();
     assert_eq!(claim(&a, 0).await, None);
-    a.unlink_credentials(ana, Unlink::Provider("apple")).await.unwrap();
+    a.unlink_credentials_on(ana, Unlink::Provider("apple"), None)
+        .await
+        .unwrap();
     assert_eq!(claim(&a, 0).await, Some(("third".into(), 1)));
     a.delete_provider_token(&token("third")).await.unwrap();
     assert_eq!(claim(&a, 0).await, None);
@@ -145,24 +160,21 @@ async fn a_token_is_due_after_unlinking_and_one_node_gets_it(place: &Place) {
     assert_eq!(claim(&a, 0).await, Some(("late".into(), 1)));
 }
 
-async fn a_key_is_spelled_or_moved_and_never_taken_from_another(place: &Place) {
+async fn a_key_is_moved_and_never_taken_from_another(place: &Place) {
     let store = place.open().await;
-    let (password, external) = (CredentialKind::Password, CredentialKind::External);
+    let external = CredentialKind::External;
     let mut players = Vec::new();
-    for (kind, key) in [(password, "strasse"), (external, "old"), (external, "other")] {
-        let account = super::players::account(kind, key, "Ana");
+    for key in ["old", "other"] {
+        let account = super::players::account(external, key, "Ana");
         players.push(account.player);
         store.open_account(account).await.unwrap();
     }
     let holder = async |kind, key| Some(store.find_credential(kind, key).await.unwrap()?.player.id);
     for _repeat in 0..2 {
-        store.spell_password_key("strasse", "straße").await.unwrap();
         store.move_provider_key("old", "other").await.unwrap();
         store.move_provider_key("old", "new").await.unwrap();
     }
-    assert_eq!(holder(password, "straße").await, Some(players[0]));
-    assert_eq!(store.held_credentials(players[0]).await.unwrap().len(), 1);
     assert_eq!(holder(external, "old").await, None);
-    assert_eq!(holder(external, "new").await, Some(players[1]));
-    assert_eq!(holder(external, "other").await, Some(players[2]));
+    assert_eq!(holder(external, "new").await, Some(players[0]));
+    assert_eq!(holder(external, "other").await, Some(players[1]));
 }

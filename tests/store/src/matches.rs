@@ -80,9 +80,7 @@ async fn a_match_reads_back_as_it_was_created(place: &Place) {
     let only = [expected];
     assert_eq!(store.starting_of(&node("a", 1), None, 10).await.unwrap(), only);
     assert_eq!(store.starting_of(&node("a", 2), None, 10).await.unwrap(), []);
-    assert_eq!(store.list_live_matches(None, 10).await.unwrap(), only);
-    assert_eq!(store.list_live_matches(Some(new.id), 10).await.unwrap(), []);
-    assert_eq!(store.count_alive_created_by(creator).await.unwrap(), 1);
+    assert_eq!(crate::live_ids(&store).await, [new.id]);
 
     // A name that looks like an id is still found.
     let looks = named("01arz3ndektsv4rrffq69g5fav");
@@ -190,7 +188,7 @@ async fn a_creator_is_held_to_a_number_of_live_matches(place: &Place) {
         }
     }
     assert_eq!(made.len(), 5);
-    assert_eq!(store.count_alive_created_by(creator).await.unwrap(), 5);
+    assert_eq!(crate::live_ids(&store).await.len(), 5);
     // Other creators are not affected, and an ended match makes room.
     store.create_match(new_match()).await.unwrap();
     store.finish_match(end_of(made[0], 1)).await.unwrap();
@@ -377,7 +375,7 @@ async fn a_match_ends_once_and_frees_its_name(place: &Place) {
     assert!(ended.ended_at_ms.unwrap() >= ended.created_at_ms);
     assert_eq!(store.get_match("hall").await.unwrap(), None);
     assert_eq!(store.get_match("smith").await.unwrap(), None);
-    assert_eq!(store.list_live_matches(None, 10).await.unwrap(), []);
+    assert_eq!(crate::live_ids(&store).await, []);
     assert!(matches!(
         store.set_running(id, 1, &node("a", 1)).await.unwrap(),
         Cas::Superseded(Some(_))

@@ -32,7 +32,11 @@ pub(super) fn module(name: &str, fill: u8) -> NewModule {
 }
 
 pub(super) async fn put(store: &Store, module: &NewModule) -> ModulePut {
-    store.put_module(module, ROOM).await.unwrap()
+    store
+        .put_module_with(module, ROOM, &Definitions::default())
+        .await
+        .unwrap()
+        .unwrap()
 }
 
 async fn found(store: &Store, reference: &str) -> Option<ModuleRow> {
@@ -66,7 +70,14 @@ async fn a_version_that_is_written_again_is_signed_takes_no_name_and_no_room_and
         versions_max: 2,
         ..ROOM
     };
-    assert_eq!(store.put_module(&module("duel", 4), two).await.unwrap(), ModulePut::New);
+    assert_eq!(
+        store
+            .put_module_with(&module("duel", 4), two, &Definitions::default())
+            .await
+            .unwrap()
+            .unwrap(),
+        ModulePut::New
+    );
 }
 
 async fn a_module_is_stored_once_and_the_last_published_is_its_names_newest(place: &Place) {
@@ -151,7 +162,13 @@ async fn what_does_not_fit_is_not_stored_and_what_is_there_may_come_again(place:
         names_max: 2,
         versions_max: 2,
     };
-    let put = async |name, fill| store.put_module(&module(name, fill), limits).await.unwrap();
+    let put = async |name, fill| {
+        store
+            .put_module_with(&module(name, fill), limits, &Definitions::default())
+            .await
+            .unwrap()
+            .unwrap()
+    };
     assert_eq!(put("duel", 1).await, ModulePut::New);
     assert_eq!(put("duel", 2).await, ModulePut::New);
     assert_eq!(put("duel", 3).await, ModulePut::TooManyVersions);
@@ -226,7 +243,14 @@ async fn a_large_component_goes_over_a_slow_link_both_ways_while_others_are_serv
         }
     });
     let began = Instant::now();
-    assert_eq!(store.put_module(&large, ROOM).await.unwrap(), ModulePut::New);
+    assert_eq!(
+        store
+            .put_module_with(&large, ROOM, &Definitions::default())
+            .await
+            .unwrap()
+            .unwrap(),
+        ModulePut::New
+    );
     let fetches = all((0..2).map(|_| {
         let (store, digest) = (store.clone(), large.digest);
         async move { store.get_module(&digest).await.unwrap().unwrap().component }
@@ -248,7 +272,11 @@ async fn a_rollback_goes_to_what_the_name_meant_before_and_not_to_what_was_rolle
     let [good, bad, worse] = [1, 2, 3].map(|fill| module("duel", fill));
     let previous = async |of: &NewModule| store.previous_module(&of.digest).await.unwrap().map(|row| row.digest);
     let move_head = async |from: &NewModule, to: &NewModule| {
-        store.move_module_head("duel", &from.digest, &to.digest).await.unwrap()
+        store
+            .move_module_head_with("duel", &from.digest, &to.digest, &Definitions::default())
+            .await
+            .unwrap()
+            .unwrap()
     };
     for module in [&good, &module("arena", 9), &bad, &bad] {
         put(&store, module).await;

@@ -95,7 +95,7 @@ async fn a_pair_is_dissolved_early_only_by_enough_votes_on_its_last_renewals(pla
     }
     renew(&store, &b, 2).await;
     assert!(!vote(&b, 1, "c").await && !vote(&b, 2, "d").await);
-    assert_eq!(store.dissolve_dead_pairs(HOUR_MS).await.unwrap(), []);
+    assert_eq!(store.dissolve_dead_pairs_except(HOUR_MS, &[]).await.unwrap(), []);
     let pairs = store.count_pairs_of(&[&a.name, &b.name]).await.unwrap();
     assert_eq!(
         pairs,
@@ -110,7 +110,7 @@ async fn a_pair_is_dissolved_early_only_by_enough_votes_on_its_last_renewals(pla
     for spared in [a.clone(), b.clone()] {
         assert_eq!(store.dissolve_dead_pairs_except(HOUR_MS, &[spared]).await.unwrap(), []);
     }
-    assert_eq!(store.dissolve_dead_pairs(HOUR_MS).await.unwrap(), [id]);
+    assert_eq!(store.dissolve_dead_pairs_except(HOUR_MS, &[]).await.unwrap(), [id]);
 }
 
 async fn a_renewal_tells_a_later_life_from_a_database_that_went_back(place: &Place) {

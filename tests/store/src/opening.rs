@@ -225,7 +225,7 @@ async fn a_silent_server_is_noticed_and_found_again() {
     assert!(found.unwrap().is_ok());
     let made = store.create_match(new_match()).await.unwrap().id;
     // Writes whose callers had given up are not made later. The first group was already sent and may have arrived.
-    let alive = store.list_live_matches(None, 1000).await.unwrap();
-    assert!(alive.iter().any(|row| row.id == made));
+    let alive = crate::live_ids(&store).await;
+    assert!(alive.contains(&made));
     assert!(alive.len() <= 2 + 256, "{}", alive.len());
 }

@@ -151,7 +151,7 @@ impl<'a> History<'a> {
             swaps.push((*id, swap));
         }
         let swaps: Vec<_> = swaps.iter().map(|(id, swap)| (*id, swap)).collect();
-        self.store.swap_all(&swaps).await.unwrap();
+        self.store.swap_and_read(&swaps, &[]).await.unwrap();
     }
 
     /// Each node renews its lease, starts again, gets a renewal that comes too late, or stays silent.
@@ -248,8 +248,11 @@ impl<'a> History<'a> {
         loop {
             let steady_ms = self.steady_ms().await;
             let store = &*self.store;
-            store.dissolve_dead_pairs(TIMING.pair_lease_ms * SCALE).await.unwrap();
-            store.lose_unleased(lease_ms).await.unwrap();
+            store
+                .dissolve_dead_pairs_except(TIMING.pair_lease_ms * SCALE, &[])
+                .await
+                .unwrap();
+            store.lose_unleased_except(lease_ms, &[]).await.unwrap();
             for owner in &owners {
                 store.write_off(owner, stopped_ms, me, 1_000).await.unwrap();
             }
@@ -316,7 +319,7 @@ async fn no_match_is_taken_before_its_lease_is_over_by_the_databases_clock(place
     }
     let began = Instant::now();
     loop {
-        store.dissolve_dead_pairs(LEASE_MS).await.unwrap();
+        store.dissolve_dead_pairs_except(LEASE_MS, &[]).await.unwrap();
         store.take_over_unleased(&b, LEASE_MS, 10).await.unwrap();
         let rows = store.read_matches(&ids).await.unwrap();
         let kept = rows.values().filter(|row| row.configuration.epoch == 1).count();

@@ -39,7 +39,7 @@ async fn of_an_owner_and_its_backup_that_swap_many_rows_at_once_one_wins_each(pl
             to: to.clone(),
         };
         store
-            .swap_all(&ids.iter().map(|id| (*id, &swap)).collect::<Vec<_>>())
+            .swap_and_read(&ids.iter().map(|id| (*id, &swap)).collect::<Vec<_>>(), &[])
             .await
             .unwrap();
         store.read_matches(&ids).await.unwrap()
@@ -93,11 +93,11 @@ async fn a_third_node_changes_a_pair_only_when_both_are_over(place: &Place) {
         pair(&store, Durability::Stored, &b, &a).await,
     );
     let next = register("a").await;
-    assert_eq!(store.dissolve_dead_pairs(60_000).await.unwrap(), []);
+    assert_eq!(store.dissolve_dead_pairs_except(60_000, &[]).await.unwrap(), []);
     assert_eq!(row(&store, saved).await.configuration.backup, Some(a));
 
     tokio::time::sleep(Duration::from_millis(50)).await;
-    assert_eq!(store.dissolve_dead_pairs(10).await.unwrap(), [unsaved]);
+    assert_eq!(store.dissolve_dead_pairs_except(10, &[]).await.unwrap(), [unsaved]);
     assert_eq!(row(&store, unsaved).await.reason.as_deref(), Some("node_died"));
     let taken = store.take_over_unleased(&next, 10, 10).await.unwrap();
     assert_eq!(

@@ -56,8 +56,10 @@ async fn no_sign_in_or_link_that_races_with_a_change_survives_it(place: &Place) 
     for round in 0..rookery_features::scaled(10, 100) {
         let (own, device, stolen) = (format!("ana{round}"), format!("phone{round}"), format!("stolen{round}"));
         let (ana, is_done) = (register(&a, &own).await, std::sync::atomic::AtomicBool::new(false));
-        a.link_credential(ana, CredentialKind::Device, &device).await.unwrap();
-        a.start_family(ana, &family(&stolen)).await.unwrap();
+        a.link_credential_on(ana, CredentialKind::Device, &device, None)
+            .await
+            .unwrap();
+        a.start_family_on(ana, &family(&stolen), None).await.unwrap();
         let thief = async |way: u8| {
             for attempt in 0.. {
                 let (sign_in, was_done) = (format!("{round}/{way}/{attempt}"), is_done.load(Ordering::SeqCst));

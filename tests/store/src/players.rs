@@ -173,7 +173,10 @@ async fn a_refresh_token_counts_once(place: &Place) {
     );
 
     // A repeat that comes too late is treated as a copy, too.
-    store.start_family(player.id, &family("g", "h1")).await.unwrap();
+    store
+        .start_family_on(player.id, &family("g", "h1"), None)
+        .await
+        .unwrap();
     let shown_g = |repeat_within_ms| ShownToken {
         family: "g",
         hash: "h1",
@@ -194,7 +197,7 @@ async fn a_refresh_token_counts_once(place: &Place) {
         expires_in_ms: 0,
         ..family("e", "h1")
     };
-    store.start_family(player.id, &expired).await.unwrap();
+    store.start_family_on(player.id, &expired, None).await.unwrap();
     let shown_e = ShownToken {
         family: "e",
         ..shown("h1", 9_000)

@@ -127,7 +127,7 @@ async fn a_recording_expires_once_it_has_ended_and_is_deleted_in_steps(place: &P
         ..piece(id, 100_000)
     };
     store.append_recordings(&pieces, WIDE).await.unwrap();
-    let read = store.read_recording_pieces(id, 1).await.unwrap();
+    let read = store.read_recording_page(id, 1, 500).await.unwrap();
     assert!(
         read.iter()
             .map(|row| &row.piece)

@@ -173,7 +173,13 @@ async fn versions_of_releases_count_for_no_limit_and_go_when_nothing_needs_them(
         names_max: 1,
         versions_max: 1,
     };
-    let by_hand = async |fill| store.put_module(&module("duel", fill).0, limits).await.unwrap();
+    let by_hand = async |fill| {
+        store
+            .put_module_with(&module("duel", fill).0, limits, &Definitions::default())
+            .await
+            .unwrap()
+            .unwrap()
+    };
     for fill in [1, 2, 7] {
         deploy(&store, fill).await;
     }

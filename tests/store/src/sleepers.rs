@@ -67,7 +67,10 @@ async fn wake(store: &Store, asleep: &MatchRow, by: &str) -> MatchRow {
         owner: node(by, 1),
         backup: None,
     };
-    store.swap_all(&[(asleep.id, &Swap { from, to })]).await.unwrap();
+    store
+        .swap_and_read(&[(asleep.id, &Swap { from, to })], &[])
+        .await
+        .unwrap();
     row(store, asleep.id).await
 }
 
@@ -244,8 +247,9 @@ async fn an_upgrade_reaches_those_that_slept_when_it_was_ordered_until_a_rollbac
     );
     assert!(
         store
-            .move_module_head("duel", &newest.digest, &new.digest)
+            .move_module_head_with("duel", &newest.digest, &new.digest, &Definitions::default())
             .await
+            .unwrap()
             .unwrap()
     );
 
@@ -254,7 +258,13 @@ async fn an_upgrade_reaches_those_that_slept_when_it_was_ordered_until_a_rollbac
         store.remove_module("duel", &old.digest).await.unwrap(),
         ModuleRemoval::Used { matches: 2 }
     );
-    assert!(store.move_module_head("duel", &new.digest, &old.digest).await.unwrap());
+    assert!(
+        store
+            .move_module_head_with("duel", &new.digest, &old.digest, &Definitions::default())
+            .await
+            .unwrap()
+            .unwrap()
+    );
     assert_eq!(read(&store, before).await.unwrap().upgrade, None);
 }
 

@@ -133,7 +133,7 @@ async fn a_dead_nodes_matches_are_lost_once_and_only_without_backup(place: &Plac
     assert_eq!(lost, expected, "each is returned to exactly one of those who asked");
     assert_eq!(row(&store, create[0]).await.status, MatchStatus::Lost);
     assert_eq!(row(&store, create[0]).await.reason.as_deref(), Some("node_died"));
-    assert_eq!(store.list_live_matches(None, 10).await.unwrap().len(), 4);
+    assert_eq!(crate::live_ids(&store).await.len(), 4);
     let again = NewMatch {
         quick_key: Some("m0".into()),
         ..new_match()
@@ -253,11 +253,11 @@ async fn a_named_match_that_nothing_saves_is_lost_after_its_owners_lease(place: 
     )
     .await;
     store.claim_name("throne", hall, 1).await.unwrap();
-    assert!(store.lose_unleased(LONG_MS).await.unwrap().is_empty());
+    assert!(store.lose_unleased_except(LONG_MS, &[]).await.unwrap().is_empty());
     store.release_node(&a).await.unwrap();
     assert!(store.take_over_unleased(&b, LONG_MS, 10).await.unwrap().is_empty());
-    assert_eq!(store.lose_unleased(LONG_MS).await.unwrap(), [hall]);
-    assert!(store.lose_unleased(LONG_MS).await.unwrap().is_empty());
+    assert_eq!(store.lose_unleased_except(LONG_MS, &[]).await.unwrap(), [hall]);
+    assert!(store.lose_unleased_except(LONG_MS, &[]).await.unwrap().is_empty());
     assert_eq!(row(&store, hall).await.status, MatchStatus::Lost);
     store.create_match(named("throne")).await.unwrap();
 }
@@ -417,7 +417,7 @@ async fn a_parked_match_is_neither_lost_nor_taken_over_and_resumes_once(place: &
     store.release_node(&a).await.unwrap();
     assert_eq!(store.count_unleased(LONG_MS).await.unwrap(), 0);
     assert_eq!(store.lose_matches_of(&a.name, a.generation).await.unwrap(), []);
-    assert_eq!(store.lose_unleased(LONG_MS).await.unwrap(), []);
+    assert_eq!(store.lose_unleased_except(LONG_MS, &[]).await.unwrap(), []);
     assert_eq!(store.lose_abandoned(&[], 0).await.unwrap(), []);
     assert_eq!(store.take_over_unleased(&b, LONG_MS, 10).await.unwrap(), []);
     assert_eq!(
@@ -604,10 +604,10 @@ async fn when_the_databases_clock_steps_nobody_loses_what_they_renew(place: &Pla
         let leader = store.acquire_lease("leader", &b, LEASE_MS).await.unwrap();
         assert!(!leader.is_held_by(&b), "{leader:?}");
         assert!(store.take_over_unleased(&b, LEASE_MS, 10).await.unwrap().is_empty());
-        assert!(store.lose_unleased(LEASE_MS).await.unwrap().is_empty());
+        assert!(store.lose_unleased_except(LEASE_MS, &[]).await.unwrap().is_empty());
         assert_eq!(store.count_unleased(LEASE_MS).await.unwrap(), 0);
         one_lease().await;
-        assert!(store.lose_unleased(LEASE_MS).await.unwrap().is_empty());
+        assert!(store.lose_unleased_except(LEASE_MS, &[]).await.unwrap().is_empty());
         let taken = store.take_over_unleased(&b, LEASE_MS, 10).await.unwrap();
         assert_eq!(taken.iter().map(|row| row.id).collect::<Vec<_>>(), [orphan]);
         assert_eq!(store.clock_steps_total(), round as u64 + 1);
@@ -652,10 +652,10 @@ async fn nothing_is_taken_when_another_task_is_the_first_to_see_the_clock_step(p
         wait_until_set.await.unwrap();
         tokio::try_join!(
             store.take_over_unleased(&b, LEASE_MS, 10),
-            store.lose_unleased(LEASE_MS),
+            store.lose_unleased_except(LEASE_MS, &[]),
             store.write_off(&a, LEASE_MS, &b, 10),
             store.lose_abandoned(&[], LEASE_MS),
-            store.dissolve_dead_pairs(LEASE_MS),
+            store.dissolve_dead_pairs_except(LEASE_MS, &[]),
         )
     };
     let (stepped, taken) = tokio::join!(step, requests);
@@ -686,7 +686,13 @@ async fn a_ticket_outlives_a_step_of_the_databases_clock(place: &Place) {
     assert_eq!(store.join_queue(wish).await.unwrap(), QueueOutcome::Joined);
     for ahead_ms in [3_600_000, 0] {
         set_clock(&store, ahead_ms).await;
-        assert_eq!(store.sweep_tickets(Some("duel"), 1_000, 0).await.unwrap(), []);
+        assert_eq!(
+            store
+                .sweep_tickets_after_pause(Some("duel"), 1_000, 0, None)
+                .await
+                .unwrap(),
+            []
+        );
         // The node of the player's session reports every few seconds that they are connected.
         store.see_tickets(&[player]).await.unwrap();
         let pool = store.ticket_pool("duel", 15_000, 10).await.unwrap();

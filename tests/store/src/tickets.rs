@@ -311,7 +311,13 @@ async fn tickets_of_a_lost_match_wait_again_as_long_as_before(place: &Place) {
     let store = place.open().await;
     let (ana, ben) = (wait_in(&store, "duel").await, wait_in(&store, "duel").await);
     let lost = matched(&store, &ana, &ben).await;
-    assert_eq!(store.sweep_tickets(Some("duel"), SECOND, 0).await.unwrap(), []);
+    assert_eq!(
+        store
+            .sweep_tickets_after_pause(Some("duel"), SECOND, 0, None)
+            .await
+            .unwrap(),
+        []
+    );
     store
         .finish_match(Finish {
             status: FinalStatus::Failed,
@@ -319,8 +325,17 @@ async fn tickets_of_a_lost_match_wait_again_as_long_as_before(place: &Place) {
         })
         .await
         .unwrap();
-    assert_eq!(store.sweep_tickets(Some("other"), SECOND, 0).await.unwrap(), []);
-    let swept = store.sweep_tickets(Some("duel"), SECOND, 0).await.unwrap();
+    assert_eq!(
+        store
+            .sweep_tickets_after_pause(Some("other"), SECOND, 0, None)
+            .await
+            .unwrap(),
+        []
+    );
+    let swept = store
+        .sweep_tickets_after_pause(Some("duel"), SECOND, 0, None)
+        .await
+        .unwrap();
     assert_eq!(swept.len(), 2);
     assert!(swept.iter().all(|(_, what)| *what == SweepOutcome::Requeued));
     assert_eq!(standing(&store, &ana).await, Some(TicketStatus::Waiting));
@@ -335,7 +350,7 @@ async fn tickets_of_a_lost_match_wait_again_as_long_as_before(place: &Place) {
         })
         .await
         .unwrap();
-    store.sweep_tickets(None, SECOND, 0).await.unwrap();
+    store.sweep_tickets_after_pause(None, SECOND, 0, None).await.unwrap();
     let rows = store.ticket_pool("duel", 15 * SECOND, 100).await.unwrap();
     assert_eq!(
         rows.iter().map(|row| (row.id, row.party_size)).collect::<Vec<_>>(),
@@ -376,10 +391,26 @@ async fn tickets_expire_and_are_forgotten_when_they_were_heard(place: &Place) {
     tokio::time::sleep(Duration::from_millis(100)).await;
     assert_eq!(pool(&store, "duel").await, []);
     // A matched ticket stays as long as its player's seat is reserved.
-    let swept = store.sweep_tickets(Some("duel"), 60 * SECOND, 0).await.unwrap();
+    let swept = store
+        .sweep_tickets_after_pause(Some("duel"), 60 * SECOND, 0, None)
+        .await
+        .unwrap();
     assert_eq!(swept, [(soon.player, SweepOutcome::Expired)]);
-    assert_eq!(store.sweep_tickets(Some("duel"), 60 * SECOND, 0).await.unwrap(), []);
-    assert_eq!(store.sweep_tickets(Some("duel"), 50, 0).await.unwrap().len(), 2);
+    assert_eq!(
+        store
+            .sweep_tickets_after_pause(Some("duel"), 60 * SECOND, 0, None)
+            .await
+            .unwrap(),
+        []
+    );
+    assert_eq!(
+        store
+            .sweep_tickets_after_pause(Some("duel"), 50, 0, None)
+            .await
+            .unwrap()
+            .len(),
+        2
+    );
     assert_eq!(standing(&store, &ana).await, Some(TicketStatus::Expired));
     // After expiry the player may queue again, and the expired ticket stays until the player was notified.
     let again = NewTicket {
@@ -427,7 +458,13 @@ async fn who_has_come_needs_the_ticket_no_more(place: &Place) {
         ..end_of(duel, 1)
     };
     store.finish_match(end).await.unwrap();
-    assert_eq!(store.sweep_tickets(Some("duel"), SECOND, 0).await.unwrap(), []);
+    assert_eq!(
+        store
+            .sweep_tickets_after_pause(Some("duel"), SECOND, 0, None)
+            .await
+            .unwrap(),
+        []
+    );
     assert_eq!(standing(&store, &ben).await, None, "neither expired nor given back");
 }
 
@@ -495,8 +532,14 @@ async fn tickets_go_to_a_running_match_whole_and_their_seats_are_kept_from_then(
         .write(async |transaction| transaction.rows(&aged, args![]).await)
         .await
         .unwrap();
-    assert_eq!(store.sweep_tickets(None, 600 * SECOND, 0).await.unwrap(), []);
-    let swept = store.sweep_tickets(None, 0, 0).await.unwrap();
+    assert_eq!(
+        store
+            .sweep_tickets_after_pause(None, 600 * SECOND, 0, None)
+            .await
+            .unwrap(),
+        []
+    );
+    let swept = store.sweep_tickets_after_pause(None, 0, 0, None).await.unwrap();
     assert_eq!(swept, [(ana.player, SweepOutcome::Expired)]);
 }
 
@@ -524,11 +567,29 @@ async fn a_ticket_waits_again_when_the_running_match_that_it_was_sent_to_ends_or
         new_incarnation: true,
     };
     store.swap_owner(&restored).await.unwrap();
-    assert_eq!(store.sweep_tickets(None, 600 * SECOND, 0).await.unwrap(), requeued);
+    assert_eq!(
+        store
+            .sweep_tickets_after_pause(None, 600 * SECOND, 0, None)
+            .await
+            .unwrap(),
+        requeued
+    );
     store.claim_backfill("duel", &claims).await.unwrap();
-    assert_eq!(store.sweep_tickets(None, 600 * SECOND, 0).await.unwrap(), []);
+    assert_eq!(
+        store
+            .sweep_tickets_after_pause(None, 600 * SECOND, 0, None)
+            .await
+            .unwrap(),
+        []
+    );
     store.finish_match(end_of(running, 2)).await.unwrap();
-    assert_eq!(store.sweep_tickets(None, 600 * SECOND, 0).await.unwrap(), requeued);
+    assert_eq!(
+        store
+            .sweep_tickets_after_pause(None, 600 * SECOND, 0, None)
+            .await
+            .unwrap(),
+        requeued
+    );
     // Ben had come at the last moment, and his node reports it late.
     store.use_tickets(&[(ben.player, running)]).await.unwrap();
     assert_eq!(pool(&store, "duel").await, [ana.id]);

@@ -2,9 +2,7 @@
 
 use rookery_features::full_scale;
 use rookery_tests::harness::placed::move_to;
-use rookery_tests::harness::{
-    Account, Builder, Client, Encoding, TestCluster, eventually, rookery_binary, until,
-};
+use rookery_tests::harness::{Account, Builder, Client, Encoding, TestCluster, eventually, rookery_binary, until};
 use serde_json::{Value, json};
 
 use super::comparison::Comparison;

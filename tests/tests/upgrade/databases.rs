@@ -99,7 +99,10 @@ impl Beside {
         Self {
             kept_at_ms: now_ms(),
             node: cluster.node(0).name().into(),
-            settings: settings.iter().map(|&(key, value)| (key.into(), value.into())).collect(),
+            settings: settings
+                .iter()
+                .map(|&(key, value)| (key.into(), value.into()))
+                .collect(),
             told,
             seen,
         }
@@ -116,27 +119,27 @@ impl Beside {
     /// the node, and the conversation as it was left.
     pub(super) async fn open(place: &TestCluster, kept: &Kept, folder: &str) -> (Vec<Said>, NodeProcess, Conversation) {
         let beside: Self = kept.json(&format!("{folder}/beside.json"));
-    kept.load_database(&format!("{folder}/database.sql"), place.store_url(), beside.kept_at_ms)
-        .await;
-    let mut spec = NodeSpec::new(&beside.node, place.dir());
-    share_compiled(&mut spec, place.dir());
-    for (key, value) in &beside.settings {
-        spec.set(key, value);
-    }
-    let mut node = spec.set("store.url", place.store_url()).spawn();
-    node.ready().await;
-
-    let secret = beside.settings["cluster.secret"].as_bytes();
-    let mut conversation = Conversation::default();
-    conversation.told = beside.told;
-    for (key, told) in &mut conversation.told {
-        if let Some(purpose) = ["access", "resume"]
-            .iter()
-            .find(|purpose| key.ends_with(&format!(".{purpose}_token")))
-        {
-            *told = renewed(told.as_str().expect("a token"), purpose, secret, beside.kept_at_ms).into();
+        kept.load_database(&format!("{folder}/database.sql"), place.store_url(), beside.kept_at_ms)
+            .await;
+        let mut spec = NodeSpec::new(&beside.node, place.dir());
+        share_compiled(&mut spec, place.dir());
+        for (key, value) in &beside.settings {
+            spec.set(key, value);
         }
-    }
+        let mut node = spec.set("store.url", place.store_url()).spawn();
+        node.ready().await;
+
+        let secret = beside.settings["cluster.secret"].as_bytes();
+        let mut conversation = Conversation::default();
+        conversation.told = beside.told;
+        for (key, told) in &mut conversation.told {
+            if let Some(purpose) = ["access", "resume"]
+                .iter()
+                .find(|purpose| key.ends_with(&format!(".{purpose}_token")))
+            {
+                *told = renewed(told.as_str().expect("a token"), purpose, secret, beside.kept_at_ms).into();
+            }
+        }
         (beside.seen, node, conversation)
     }
 }

@@ -45,7 +45,11 @@ impl Kept {
             dir: Path::new(ALL).join(format!("format-{number}")),
             _temporary: None,
         };
-        FORMATS.into_iter().filter(|number| *number >= first).map(format).collect()
+        FORMATS
+            .into_iter()
+            .filter(|number| *number >= first)
+            .map(format)
+            .collect()
     }
 
     /// A place for the files of the released version: the directory that `ROOKERY_KEEP` names, or else a temporary one.

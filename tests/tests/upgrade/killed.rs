@@ -46,13 +46,24 @@ async fn fill_and_kill(builder: Builder, kept: &Kept, folder: &str) {
         ("vale/field", "last_event from journals"),
     ] {
         let view = cluster.ops(0).match_view(zone).await;
-        let (id, event) = (view["match"].as_str().expect("an id"), view["event"].as_i64().expect("a number"));
-        let query = format!("select count(*) from (select {written} where match_id = '{id}') as written (event) where event >= {event}");
-        until("the zone's last event is written", async || (sql.number(&query).await > 0).then_some(())).await;
+        let (id, event) = (
+            view["match"].as_str().expect("an id"),
+            view["event"].as_i64().expect("a number"),
+        );
+        let query = format!(
+            "select count(*) from (select {written} where match_id = '{id}') as written (event) where event >= {event}"
+        );
+        until("the zone's last event is written", async || {
+            (sql.number(&query).await > 0).then_some(())
+        })
+        .await;
     }
     cluster.node_mut(0).kill();
     let records = sql.number("select count(*) from journals where after_event > 0").await;
-    assert!(records > 0, "the journals have only bases, so nothing would be replayed");
+    assert!(
+        records > 0,
+        "the journals have only bases, so nothing would be replayed"
+    );
 
     let kept_beside = Beside::new(&cluster, &SETTINGS, conversation.told, beside(PLAYED_ON), Vec::new());
     kept_beside.keep(&cluster, kept, folder).await;
@@ -66,7 +77,9 @@ async fn play_on(empty: Builder, kept: &Kept, folder: &str) {
     let place = empty.start().await;
     let (_, node, mut conversation) = Beside::open(&place, kept, folder).await;
     // Each line states what it expects.
-    conversation.play(kept.text(PLAYED_ON).leak(), &node, Encoding::Json).await;
+    conversation
+        .play(kept.text(PLAYED_ON).leak(), &node, Encoding::Json)
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,14 +4,19 @@
 use std::path::Path;
 use std::time::Duration;
 
-use rookery_tests::harness::{
-    Database, NodeSpec, PATIENCE, SqlConnection, eventually, rookery_binary,
-};
+use rookery_tests::harness::{Database, NodeSpec, PATIENCE, SqlConnection, eventually, rookery_binary};
 
 use super::released::run;
 
 /// The numbers of migrations of both 0.1.0, and of 0.2.0 to 0.5.0, each with the oldest version that ran on that schema.
-const SCHEMAS: [(usize, &str); 6] = [(6, "0.1.0"), (7, "0.1.0"), (20, "0.2.0"), (25, "0.3.0"), (32, "0.3.0"), (37, "0.4.0")];
+const SCHEMAS: [(usize, &str); 6] = [
+    (6, "0.1.0"),
+    (7, "0.1.0"),
+    (20, "0.2.0"),
+    (25, "0.3.0"),
+    (32, "0.3.0"),
+    (37, "0.4.0"),
+];
 
 /// The build of 0.5.0.
 const MIN_BUILD: i64 = 12;

@@ -36,5 +36,8 @@ async fn the_released_version_follows_a_change_and_takes_a_reset_code_of_this_ve
     let reset = json!({"code": issued["data"], "password": "a third horse"});
     let (status, answer) = Ops::new(old).post("/v1/auth/reset", reset).await;
     assert_eq!(status, 200, "{issued} {answer}");
-    assert_eq!(Ops::new(new).post("/v1/auth/login", login("a third horse")).await.0, 200);
+    assert_eq!(
+        Ops::new(new).post("/v1/auth/login", login("a third horse")).await.0,
+        200
+    );
 }

@@ -206,7 +206,10 @@ impl Regular {
     /// Checks what the game has counted against what the player has seen.
     fn count(&self, counted: &Value) -> u64 {
         let (counted, rounds) = (counted.as_u64().expect("a number"), self.rounds.load(Ordering::Relaxed));
-        assert!((rounds..=rounds + 1).contains(&counted), "{counted} after {rounds} rounds");
+        assert!(
+            (rounds..=rounds + 1).contains(&counted),
+            "{counted} after {rounds} rounds"
+        );
         self.rounds.store(counted, Ordering::Relaxed);
         counted
     }
@@ -248,7 +251,9 @@ async fn start(released: &Released) -> (TestCluster, String) {
     let napping = beside("farm.ts").replace("SLEEP_AFTER_MS = HOUR_MS", "SLEEP_AFTER_MS = 200");
     ops.publish(&released.build(&napping)).await;
     ops.publish(&released.component("ledger")).await;
-    let (_, modder) = ops.post("/v1/operators", json!({"name": "pia", "classes": ["mod"]})).await;
+    let (_, modder) = ops
+        .post("/v1/operators", json!({"name": "pia", "classes": ["mod"]}))
+        .await;
     let token = modder["token"].as_str().expect("a token").to_owned();
     publish_mod(&cluster, 0, &token, released.component("ledger")).await;
     eventually("the worlds are online", async || {
@@ -260,7 +265,11 @@ async fn start(released: &Released) -> (TestCluster, String) {
 }
 
 async fn publish_mod(cluster: &TestCluster, node: usize, token: &str, component: Vec<u8>) {
-    let (status, answer) = cluster.ops(node).with_token(token).put("/v1/mod/modules", component).await;
+    let (status, answer) = cluster
+        .ops(node)
+        .with_token(token)
+        .put("/v1/mod/modules", component)
+        .await;
     assert_eq!(status, 200, "{answer}");
 }
 
@@ -283,7 +292,10 @@ async fn use_both_versions(cluster: &TestCluster, released: &Released, token: &s
         let moved = ana.push_of("match.moved").await;
         output(&ana, moved["to"].as_str().expect("an id"), |data| data["bag"] == 5).await;
         let elsewhere = device(then).await.join(&yard).await.unwrap_err();
-        assert_eq!((&*elsewhere.code, &elsewhere.details["zone"]), ("match.too_many", &json!("cellar-1")));
+        assert_eq!(
+            (&*elsewhere.code, &elsewhere.details["zone"]),
+            ("match.too_many", &json!("cellar-1"))
+        );
     }
 
     let ana = device(now).await;
@@ -327,7 +339,10 @@ async fn nodes_are_upgraded_one_after_the_other_under_matches_worlds_sleepers_an
         Habit::Wakes(host.create("farm").await),
         Habit::Adds(host.create("pia.ledger").await),
     ];
-    let regulars = habits.map(|habit| Regular { habit, rounds: AtomicU64::new(0) });
+    let regulars = habits.map(|habit| Regular {
+        habit,
+        rounds: AtomicU64::new(0),
+    });
     drop(host);
 
     let journey = &journey;

@@ -8,18 +8,14 @@ use rookery_store::{AccountClaim, Basis, CredentialKind, NewCredential, Player};
 use super::super::error::{AuthError, TokenError};
 use super::super::name;
 use super::guessing::Target;
-use super::{Accounts, EXTERNAL, IssuedTokens, OpenPolicy, UNKNOWN_ADDRESS, check_password, checked_name};
+use super::{Accounts, EXTERNAL, IssuedTokens, OpenPolicy, check_password, checked_name};
 
 const HAS_PASSWORD: AuthError = AuthError::Forbidden("the account has a name and a password already");
 
 #[boxed]
 impl Accounts {
     /// Gives the guest with this access token a unique name and a password. A client that lost the answer may repeat it.
-    pub async fn claim(&self, access_token: &str, name: &str, password: &str) -> Result<IssuedTokens, AuthError> {
-        self.claim_from(access_token, name, password, UNKNOWN_ADDRESS).await
-    }
-
-    pub(crate) async fn claim_from(
+    pub(crate) async fn claim(
         &self,
         access_token: &str,
         name: &str,

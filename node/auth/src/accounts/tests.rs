@@ -109,17 +109,21 @@ async fn a_token_counts_on_every_node_until_the_sign_in_ends() {
 async fn a_registered_player_signs_in_by_password_only() {
     let cluster = Cluster::start(Policy::Open).await;
     let [a, b] = &cluster.nodes[..] else { unreachable!() };
-    let registered = a.register("Ana", "correct horse").await.unwrap();
+    let registered = a.register("Ana", "correct horse", UNKNOWN_ADDRESS).await.unwrap();
     assert_eq!(
-        b.login("ana ", "correct horse").await.unwrap().player,
+        b.login("ana ", "correct horse", UNKNOWN_ADDRESS).await.unwrap().player,
         registered.player
     );
     assert_eq!(
-        code(b.register("ANA", "another password").await.unwrap_err()),
+        code(
+            b.register("ANA", "another password", UNKNOWN_ADDRESS)
+                .await
+                .unwrap_err()
+        ),
         "name.taken"
     );
-    let wrong = b.login("Ana", "wrong password").await.unwrap_err();
-    let unknown = b.login("Bob", "correct horse").await.unwrap_err();
+    let wrong = b.login("Ana", "wrong password", UNKNOWN_ADDRESS).await.unwrap_err();
+    let unknown = b.login("Bob", "correct horse", UNKNOWN_ADDRESS).await.unwrap_err();
     assert_eq!(wrong.to_string(), unknown.to_string());
     assert_eq!(code(wrong), "unauthenticated");
 }
@@ -129,31 +133,44 @@ async fn a_guest_gets_a_name_and_a_password_and_stays_the_same_player() {
     let cluster = Cluster::start(Policy::Open).await;
     let [a, b] = &cluster.nodes[..] else { unreachable!() };
     let guest = a.guest(Some("phone"), None).await.unwrap();
-    let ben = a.register("Ben", "correct horse").await.unwrap();
+    let ben = a.register("Ben", "correct horse", UNKNOWN_ADDRESS).await.unwrap();
 
     let token = &guest.access_token;
     assert_eq!(
-        code(b.claim(token, "bEN", "correct horse").await.unwrap_err()),
+        code(
+            b.claim(token, "bEN", "correct horse", UNKNOWN_ADDRESS)
+                .await
+                .unwrap_err()
+        ),
         "name.taken"
     );
-    assert_eq!(code(b.claim(token, "Ana", "short").await.unwrap_err()), "bad_message");
     assert_eq!(
-        code(b.claim("x", "Ana", "correct horse").await.unwrap_err()),
+        code(b.claim(token, "Ana", "short", UNKNOWN_ADDRESS).await.unwrap_err()),
+        "bad_message"
+    );
+    assert_eq!(
+        code(b.claim("x", "Ana", "correct horse", UNKNOWN_ADDRESS).await.unwrap_err()),
         "unauthenticated"
     );
-    let named = b.claim(token, "Ana", "correct horse").await.unwrap();
+    let named = b.claim(token, "Ana", "correct horse", UNKNOWN_ADDRESS).await.unwrap();
     assert_eq!((named.player.id, named.player.name.as_str()), (guest.player.id, "Ana"));
     // The answer may have been lost.
-    let again = a.claim(token, "Ana", "correct horse").await.unwrap();
+    let again = a.claim(token, "Ana", "correct horse", UNKNOWN_ADDRESS).await.unwrap();
     assert_eq!(again.player, named.player);
     for (token, name) in [(token, "Ana"), (token, "Zoe"), (&ben.access_token, "Zoe")] {
-        let refused = a.claim(token, name, "another password").await.unwrap_err();
+        let refused = a
+            .claim(token, name, "another password", UNKNOWN_ADDRESS)
+            .await
+            .unwrap_err();
         assert_eq!(code(refused), "forbidden", "{name}");
     }
 
-    assert_eq!(a.login("ana", "correct horse").await.unwrap().player, named.player);
     assert_eq!(
-        code(a.register("ANA", "correct horse").await.unwrap_err()),
+        a.login("ana", "correct horse", UNKNOWN_ADDRESS).await.unwrap().player,
+        named.player
+    );
+    assert_eq!(
+        code(a.register("ANA", "correct horse", UNKNOWN_ADDRESS).await.unwrap_err()),
         "name.taken"
     );
     // The device still signs in, and does not rename the player any more.
@@ -168,8 +185,8 @@ async fn of_two_names_that_a_guest_asks_for_at_once_one_counts() {
     let [a, b] = &cluster.nodes[..] else { unreachable!() };
     let guest = a.guest(None, None).await.unwrap();
     let claims = tokio::join!(
-        a.claim(&guest.access_token, "Ana", "correct horse"),
-        b.claim(&guest.access_token, "Zoe", "correct horse")
+        a.claim(&guest.access_token, "Ana", "correct horse", UNKNOWN_ADDRESS),
+        b.claim(&guest.access_token, "Zoe", "correct horse", UNKNOWN_ADDRESS)
     );
     let (won, lost) = match claims {
         (Ok(won), Err(lost)) | (Err(lost), Ok(won)) => (won, lost),
@@ -177,7 +194,10 @@ async fn of_two_names_that_a_guest_asks_for_at_once_one_counts() {
     };
     assert_eq!(code(lost), "forbidden");
     let other = if won.player.name == "Ana" { "Zoe" } else { "Ana" };
-    assert!(a.register(other, "correct horse").await.is_ok(), "the name stays free");
+    assert!(
+        a.register(other, "correct horse", UNKNOWN_ADDRESS).await.is_ok(),
+        "the name stays free"
+    );
 }
 
 #[tokio::test]
@@ -229,7 +249,10 @@ async fn a_refresh_token_that_is_shown_again_later_ends_the_sign_in() {
 async fn a_closed_server_knows_its_players_and_takes_no_new_ones() {
     let cluster = Cluster::start(Policy::Open).await;
     let guest = cluster.nodes[0].guest(Some("phone"), None).await.unwrap();
-    cluster.nodes[0].register("Ana", "correct horse").await.unwrap();
+    cluster.nodes[0]
+        .register("Ana", "correct horse", UNKNOWN_ADDRESS)
+        .await
+        .unwrap();
     let options = AuthOptions {
         keys: TokenKeys::of_cluster(&[3; 32], None),
         policy: Policy::Closed,
@@ -238,12 +261,12 @@ async fn a_closed_server_knows_its_players_and_takes_no_new_ones() {
     };
     let closed = Accounts::open(cluster.nodes[0].store.clone(), options).await.unwrap();
     assert_eq!(closed.guest(Some("phone"), None).await.unwrap().player, guest.player);
-    closed.login("Ana", "correct horse").await.unwrap();
+    closed.login("Ana", "correct horse", UNKNOWN_ADDRESS).await.unwrap();
     closed.refresh(&guest.refresh_token).await.unwrap();
     for refused in [
         closed.guest(Some("tablet"), None).await,
         closed.guest(None, None).await,
-        closed.register("Bob", "correct horse").await,
+        closed.register("Bob", "correct horse", UNKNOWN_ADDRESS).await,
     ] {
         assert_eq!(code(refused.unwrap_err()), "forbidden");
     }
@@ -288,8 +311,8 @@ async fn a_subject_of_another_issuer_is_one_player_on_every_node() {
     assert!(bob.name.starts_with("guest-"), "{}", bob.name);
     for refused in [
         a.guest(None, None).await,
-        a.register("Ana", "correct horse").await,
-        a.login("Ana", "correct horse").await,
+        a.register("Ana", "correct horse", UNKNOWN_ADDRESS).await,
+        a.login("Ana", "correct horse", UNKNOWN_ADDRESS).await,
     ] {
         assert_eq!(code(refused.unwrap_err()), "forbidden");
     }
@@ -321,18 +344,24 @@ async fn an_address_is_limited_and_others_are_not() {
 async fn an_accent_in_either_form_signs_in_to_one_account() {
     let cluster = Cluster::start(Policy::Open).await;
     let accounts = &cluster.nodes[0];
-    let registered = accounts.register("Zoe\u{308}", "correct hörse").await.unwrap();
+    let registered = accounts
+        .register("Zoe\u{308}", "correct hörse", UNKNOWN_ADDRESS)
+        .await
+        .unwrap();
     assert_eq!(registered.player.name, "Zoë");
     for (name, password) in [
         ("Zoë", "correct hörse"),
         ("zoe\u{308}", "correct ho\u{308}rse"),
         (" ZOË ", "correct ho\u{308}rse"),
     ] {
-        let signed_in = accounts.login(name, password).await.unwrap();
+        let signed_in = accounts.login(name, password, UNKNOWN_ADDRESS).await.unwrap();
         assert_eq!(signed_in.player, registered.player, "{name:?}");
     }
     for name in ["Zoë", "ZOE\u{308}"] {
-        let taken = accounts.register(name, "another password").await.unwrap_err();
+        let taken = accounts
+            .register(name, "another password", UNKNOWN_ADDRESS)
+            .await
+            .unwrap_err();
         assert_eq!(code(taken), "name.taken", "{name:?}");
     }
     let guest = accounts.guest(None, Some("Zoe\u{308}  K")).await.unwrap();
@@ -375,10 +404,13 @@ async fn accounts_of_earlier_versions_sign_in_also_where_two_names_are_one_now()
         ("A  B", "of two spaces", 3),
         ("\u{2800}", "of nothing visible", 4),
     ] {
-        let signed_in = accounts.login(typed, password).await;
+        let signed_in = accounts.login(typed, password, UNKNOWN_ADDRESS).await;
         assert_eq!(signed_in.unwrap().player, players[player], "{typed:?} {password}");
     }
-    let taken = accounts.register("Björn", "another password").await.unwrap_err();
+    let taken = accounts
+        .register("Björn", "another password", UNKNOWN_ADDRESS)
+        .await
+        .unwrap_err();
     assert_eq!(code(taken), "name.taken");
 }
 
@@ -418,7 +450,11 @@ async fn a_placeholder_is_no_device() {
 async fn a_name_is_one_in_every_case_also_if_an_earlier_version_has_stored_it() {
     let cluster = Cluster::start(Policy::Open).await;
     let (accounts, password) = (&cluster.nodes[0], "correct horse");
-    let new = accounts.register("Straße", password).await.unwrap().player;
+    let new = accounts
+        .register("Straße", password, UNKNOWN_ADDRESS)
+        .await
+        .unwrap()
+        .player;
     let opening = Opening {
         player: new_player().unwrap(),
         name: "Großfuß".into(),
@@ -437,9 +473,12 @@ async fn a_name_is_one_in_every_case_also_if_an_earlier_version_has_stored_it() 
         ("GROSSFUSS", &old),
         ("Großfuß", &old),
     ] {
-        assert_eq!(&accounts.login(typed, password).await.unwrap().player, player);
         assert_eq!(
-            code(accounts.register(typed, password).await.unwrap_err()),
+            &accounts.login(typed, password, UNKNOWN_ADDRESS).await.unwrap().player,
+            player
+        );
+        assert_eq!(
+            code(accounts.register(typed, password, UNKNOWN_ADDRESS).await.unwrap_err()),
             "name.taken"
         );
     }

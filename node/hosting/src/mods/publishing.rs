@@ -190,7 +190,7 @@ impl Matches {
                     self.hurry_parked(row);
                     continue;
                 }
-                let done = self.upgrade_match_with(row, to, Care::Tried).await;
+                let done = self.upgrade_match(row, to, Care::Tried).await;
                 upgraded.extend(done.is_ok().then_some(row.id));
                 // An upgraded match is among the next rows only if it has returned.
                 let returned = Refusal::new(ErrorCode::MatchRefused, "it kept failing under the new one");

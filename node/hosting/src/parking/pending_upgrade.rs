@@ -61,7 +61,7 @@ async fn make_up_for(matches: &Arc<Matches>, pending_upgrade: PendingUpgrade) ->
     let row = matches.wake(row).await?;
     let care = Care::of(pending_upgrade.is_forced);
     matches
-        .upgrade_match_with(&row, pending_upgrade.to, care)
+        .upgrade_match(&row, pending_upgrade.to, care)
         .await
         .map(|()| true)
 }

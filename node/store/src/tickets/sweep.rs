@@ -97,20 +97,10 @@ const SWEEP_FORMED: Sql = Sql::both(
 
 #[boxed]
 impl Store {
-    /// Expires tickets that waited for too long or whose players did not join their match within `reserve_ms`, and requeues tickets
-    /// whose match failed or was lost, in each case `late_ms` after it is due. Tickets whose players joined are deleted. `queue` limits
-    /// this to one queue. Returns the players whose tickets expired or were requeued.
-    pub async fn sweep_tickets(
-        &self,
-        queue: Option<&str>,
-        reserve_ms: u64,
-        late_ms: u64,
-    ) -> Result<Vec<(PlayerId, SweepOutcome)>, StoreError> {
-        self.sweep_tickets_after_pause(queue, reserve_ms, late_ms, None).await
-    }
-
-    /// Does what [`Store::sweep_tickets`] does, in a cluster that may have served nobody until `paused_ms_ago`. No ticket expires whose
-    /// player was last seen or was matched before that: the player may still be on the way back.
+    /// Expires tickets that waited for too long or whose players did not join their match within `reserve_ms`, and requeues tickets whose
+    /// match failed or was lost, in each case `late_ms` after it is due. Tickets whose players joined are deleted. `queue` limits this to
+    /// one queue. Returns the players whose tickets expired or were requeued. The cluster may have served nobody until `paused_ms_ago`, so
+    /// no ticket expires whose player was last seen or was matched before that: the player may still be on the way back.
     #[near]
     pub async fn sweep_tickets_after_pause(
         &self,

@@ -114,14 +114,17 @@ async fn a_player_who_comes_before_the_lost_account_is_written_again_waits_for_i
     let [a, b] = &cluster.nodes[..] else { unreachable!() };
     run(a, &KEEP).await;
     let (ana, ben) = (guest(a).await, a.guest(Some("phone"), None).await.unwrap());
-    let cleo = a.register("Cleo", "correct horse").await.unwrap();
+    let cleo = a.register("Cleo", "correct horse", UNKNOWN_ADDRESS).await.unwrap();
     run(a, &GO_BACK).await;
     b.store.announce_loss();
     let rewriting = async {
         tokio::time::sleep(std::time::Duration::from_millis(300)).await;
         a.rewrite().await.unwrap();
     };
-    let (by_device, by_name) = (b.guest(Some("phone"), None), b.login("Cleo", "correct horse"));
+    let (by_device, by_name) = (
+        b.guest(Some("phone"), None),
+        b.login("Cleo", "correct horse", UNKNOWN_ADDRESS),
+    );
     let (refreshed, by_device, by_name, ()) = tokio::join!(next(b, &ana), by_device, by_name, rewriting);
     let returned = [refreshed.unwrap(), by_device.unwrap(), by_name.unwrap()];
     assert_eq!(returned.map(|it| it.player), [ana, ben, cleo].map(|it| it.player));

@@ -95,7 +95,7 @@ fn the_end_waits_for_the_effects_and_the_match_is_ending_until_it_is_written() {
     assert_eq!(thread.executor.held_epoch_of(thread.id), Some(1));
     thread.answer(1, effect);
     assert_eq!((thread.ends(), thread.executor.ending().len()), (vec![(1, false)], 1));
-    thread.executor.end_written(thread.id, 1);
+    thread.executor.end_written(thread.id, 1, None);
     assert_eq!((thread.ends().len(), thread.executor.ending().len()), (1, 0));
 }
 
