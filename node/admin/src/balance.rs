@@ -74,7 +74,7 @@ impl Kind {
 
 /// When the cluster is evened out by itself.
 #[derive(Debug, Default)]
-pub struct Balance {
+pub(crate) struct Balance {
     /// Since when each kind is uneven, or is being evened out.
     since_ms: BTreeMap<Kind, u64>,
     /// Since when there are matches that could return to their regions.
@@ -83,7 +83,7 @@ pub struct Balance {
 
 impl Balance {
     /// Returns the next round. The caller begins with a new [`Balance`] whenever the members change.
-    pub fn step(&mut self, now_ms: u64, survey: &Survey) -> Plan {
+    pub(crate) fn step(&mut self, now_ms: u64, survey: &Survey) -> Plan {
         let (mut plan, afterwards) = homeward(survey);
         self.abroad_since_ms = (!plan.is_empty()).then(|| self.abroad_since_ms.unwrap_or(now_ms));
         if self
@@ -107,7 +107,7 @@ impl Balance {
 }
 
 /// Returns the next round for an operator who does not want to wait. It is empty when the nodes are as even as they get.
-pub fn round_now(survey: &Survey) -> Plan {
+pub(crate) fn round_now(survey: &Survey) -> Plan {
     let (plan, afterwards) = homeward(survey);
     followed_by(plan, round(&by_region(&afterwards), &Kind::ALL))
 }

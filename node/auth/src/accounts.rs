@@ -288,7 +288,7 @@ impl Accounts {
     }
 
     /// Checks a resume token and returns its content. Never waits. Whether it opens a session is for [`Accounts::admit_session`].
-    pub fn verify_resume(&self, token: &str) -> Result<ResumeToken, TokenError> {
+    pub(crate) fn verify_resume(&self, token: &str) -> Result<ResumeToken, TokenError> {
         let token = self.tokens.check_resume(token, unix_s())?;
         self.unless_revoked(token.identity.clone())?;
         Ok(token)
@@ -485,7 +485,7 @@ impl Accounts {
     }
 
     /// Revokes the sign-in to which an access token belongs.
-    pub async fn logout_access(&self, access_token: &str) -> Result<(), AuthError> {
+    pub(crate) async fn logout_access(&self, access_token: &str) -> Result<(), AuthError> {
         match self.identify(access_token)?.family {
             Some(family) => self.end_family(&family).await,
             None => Ok(()),

@@ -182,7 +182,7 @@ impl Tokens {
     }
 
     /// Checks a resume token and returns its content.
-    pub fn check_resume(&self, token: &str, now_s: u64) -> Result<ResumeToken, TokenError> {
+    pub(crate) fn check_resume(&self, token: &str, now_s: u64) -> Result<ResumeToken, TokenError> {
         self.check_resume_since(token, now_s).map(|(token, _)| token)
     }
 

@@ -28,14 +28,14 @@ pub const REGION: &str = "region";
 pub const STORE_DISTANCE: &str = "dbms";
 
 /// Its [`Position`] in PostgreSQL, as JSON.
-pub const POSITION: &str = "dbpos";
+pub(crate) const POSITION: &str = "dbpos";
 
 /// The [build](crate::relay::build) of the far nodes whose operations on the database it can run.
 pub const RELAYS: &str = "dbrelay";
 
 /// A number while its renewals fail, which others repeat in [`WRITE_ANSWERS`] when they have written since.
-pub const WRITE_QUESTION: &str = "dbask";
-pub const WRITE_ANSWERS: &str = "dbwrote";
+pub(crate) const WRITE_QUESTION: &str = "dbask";
+pub(crate) const WRITE_ANSWERS: &str = "dbwrote";
 /// It cannot write while others can. It also states [`FULL`] then.
 pub const UNWRITABLE: &str = "nowrite";
 
@@ -45,8 +45,8 @@ pub const MODULES: &str = "mods";
 pub const OUTDATED: &str = "outdated";
 /// Whether its last reading of the roll was [`LEASES_FINE`] or [`LEASES_OVERDUE`]. A node that states this tells its witnesses of each renewal.
 pub const NODE_LEASES: &str = "roll";
-pub const LEASES_FINE: &str = "fine";
-pub const LEASES_OVERDUE: &str = "overdue";
+pub(crate) const LEASES_FINE: &str = "fine";
+pub(crate) const LEASES_OVERDUE: &str = "overdue";
 
 /// How its stop has gone: [`STOP_UNDER_WAY`], [`STOP_CLEAN`], or a sentence that names the matches which it loses.
 pub const STOP: &str = "stop";
@@ -65,7 +65,7 @@ pub struct Release(u16, u16);
 
 impl Release {
     /// The release of this build.
-    pub const CURRENT: Self = Self(0, 6);
+    pub(crate) const CURRENT: Self = Self(0, 6);
     /// The oldest release that can be in a cluster with this build.
     pub const PREVIOUS: Self = Self(0, 5);
 

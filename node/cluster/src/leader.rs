@@ -24,7 +24,7 @@ use rookery_protocol::{NodeLife, NodeName};
 pub use self::task::Leader;
 
 /// The default length of a lease. If the leader is killed, another one leads within [`TTL_MS`] + [`LOOK_EVERY_MS`], below 10 s.
-pub const TTL_MS: u64 = Timing::DEFAULT.leader.lasts_ms;
+pub(crate) const TTL_MS: u64 = Timing::DEFAULT.leader.lasts_ms;
 
 /// How often the leader renews. Two attempts may fail before it has to stop.
 pub const RENEW_EVERY_MS: u64 = Timing::DEFAULT.leader.renew_every_ms;
@@ -91,7 +91,7 @@ enum Request {
 
 /// One node's state in the election.
 #[derive(Debug)]
-pub struct Candidacy {
+pub(crate) struct Candidacy {
     me: NodeLife,
     times: LeaseTimes,
     /// Added to the end of another node's lease, so that the candidates do not all ask at once.
@@ -108,12 +108,12 @@ pub struct Candidacy {
 
 impl Candidacy {
     /// A node that may not lead yet.
-    pub fn new(me: NodeLife, jitter_ms: u64) -> Self {
+    pub(crate) fn new(me: NodeLife, jitter_ms: u64) -> Self {
         Self::with_times(me, jitter_ms, Timing::DEFAULT.leader)
     }
 
     /// A node that may not lead yet, with other times than the default ones.
-    pub fn with_times(me: NodeLife, jitter_ms: u64, times: LeaseTimes) -> Self {
+    pub(crate) fn with_times(me: NodeLife, jitter_ms: u64, times: LeaseTimes) -> Self {
         Self {
             me,
             times,
@@ -128,18 +128,18 @@ impl Candidacy {
     }
 
     /// The term in which this node leads at `now_ms`. None if it does not.
-    pub fn term(&self, now_ms: u64) -> Option<Term> {
+    pub(crate) fn term(&self, now_ms: u64) -> Option<Term> {
         self.term.filter(|term| self.eligible && now_ms < term.until_ms)
     }
 
     /// The current leader, as far as this node knows.
-    pub fn leader(&self, now_ms: u64) -> Option<&NodeName> {
+    pub(crate) fn leader(&self, now_ms: u64) -> Option<&NodeName> {
         let named = self.named.as_ref().filter(|(_, until_ms)| now_ms < *until_ms);
         named.map(|(name, _)| name)
     }
 
     /// Handles one input and adds to `out` what the driver has to do.
-    pub fn step(&mut self, now_ms: u64, input: Input, out: &mut Vec<Effect>) {
+    pub(crate) fn step(&mut self, now_ms: u64, input: Input, out: &mut Vec<Effect>) {
         match input {
             Input::Wake => {}
             Input::Eligible(eligible) => self.set_eligible(now_ms, eligible && !self.resigned, out),
@@ -164,7 +164,7 @@ impl Candidacy {
     }
 
     /// When [`Input::Wake`] is due if no other input comes first.
-    pub fn next_wake_ms(&self) -> u64 {
+    pub(crate) fn next_wake_ms(&self) -> u64 {
         let asks_ms = match self.asked {
             Some((asked_ms, _)) => asked_ms + LOST_AFTER_MS,
             None => self.ask_at_ms,

@@ -101,7 +101,7 @@ impl LocalMember {
         *self.preparing.lock() = what;
     }
 
-    pub fn is_joined(&self) -> bool {
+    pub(crate) fn is_joined(&self) -> bool {
         self.joined_ms.get().is_some()
     }
 

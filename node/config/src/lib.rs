@@ -229,7 +229,7 @@ impl Config {
     }
 
     /// Whether the configuration has any match recorded whole.
-    pub fn records_any(&self) -> bool {
+    pub(crate) fn records_any(&self) -> bool {
         let own = self.modules.by_name.values().filter_map(|rules| rules.record);
         own.chain(self.matches.record).any(|share| share != RecordShare::FAILED)
     }
@@ -281,7 +281,7 @@ impl Config {
 
     /// The address of the client listener that players and other nodes are told, given the address that it is bound to:
     /// `host:port`, or the URL in `advertise.client`.
-    pub fn advertised_client(&self, bound: SocketAddr) -> String {
+    pub(crate) fn advertised_client(&self, bound: SocketAddr) -> String {
         self.public_client(bound.port())
             .unwrap_or_else(|| reachable(bound).to_string())
     }

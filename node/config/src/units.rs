@@ -156,7 +156,7 @@ pub fn print_duration(duration: Duration) -> String {
 pub struct Secret(Arc<str>);
 
 impl Secret {
-    pub const MASK: &'static str = "********";
+    pub(crate) const MASK: &'static str = "********";
 
     pub fn expose(&self) -> &str {
         &self.0

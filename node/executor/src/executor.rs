@@ -270,7 +270,7 @@ impl Executor {
     }
 
     /// The store has answered a write of a zone, see [`Room::written`](crate::room::Room::written).
-    pub fn zone_written(&self, match_id: MatchId, epoch: u64, lost: Option<Vec<PlayerId>>) {
+    pub(crate) fn zone_written(&self, match_id: MatchId, epoch: u64, lost: Option<Vec<PlayerId>>) {
         self.control(match_id, ControlCommand::LogWritten { epoch, lost });
     }
 

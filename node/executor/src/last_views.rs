@@ -40,7 +40,7 @@ pub struct EndedMatch {
 
 /// The matches that have lately ended on a node.
 #[derive(Debug, Default)]
-pub struct LastViews {
+pub(crate) struct LastViews {
     matches: BTreeMap<(u64, MatchId), EndedMatch>,
     until_ms: BTreeMap<MatchId, u64>,
     bytes: usize,
@@ -49,7 +49,7 @@ pub struct LastViews {
 
 impl LastViews {
     /// Keeps a match for its grace period.
-    pub fn keep(&mut self, now_ms: u64, match_id: MatchId, ended: EndedMatch) {
+    pub(crate) fn keep(&mut self, now_ms: u64, match_id: MatchId, ended: EndedMatch) {
         if self.until_ms.contains_key(&match_id) || ended.part.len() > BYTES_MAX / 2 {
             return;
         }
@@ -73,7 +73,7 @@ impl LastViews {
     }
 
     /// Has a match's time begin again. Returns false if the match has been dropped.
-    pub fn renew(&mut self, now_ms: u64, match_id: MatchId) -> bool {
+    pub(crate) fn renew(&mut self, now_ms: u64, match_id: MatchId) -> bool {
         let until_ms = self.until_ms.remove(&match_id);
         let Some(ended) = until_ms.and_then(|until_ms| self.matches.remove(&(until_ms, match_id))) else {
             return false;
@@ -84,11 +84,11 @@ impl LastViews {
     }
 
     /// For how much longer players are likely to come for a view.
-    pub fn awaited_for_ms(&self, now_ms: u64) -> u64 {
+    pub(crate) fn awaited_for_ms(&self, now_ms: u64) -> u64 {
         self.awaited_until_ms.saturating_sub(now_ms)
     }
 
-    pub fn get(&self, now_ms: u64, match_id: MatchId) -> Option<EndedMatch> {
+    pub(crate) fn get(&self, now_ms: u64, match_id: MatchId) -> Option<EndedMatch> {
         let until_ms = *self.until_ms.get(&match_id).filter(|until_ms| now_ms < **until_ms)?;
         self.matches.get(&(until_ms, match_id)).cloned()
     }

@@ -14,11 +14,11 @@ use rookery_runtime::matches::machine::LogLevel;
 const BURST_MAX: u64 = 200;
 
 /// Lines that a match may log in the long run.
-pub const LINES_PER_SECOND: u64 = 20;
+pub(crate) const LINES_PER_SECOND: u64 = 20;
 
 /// The rate limit of one match.
 #[derive(Debug, Clone, Default)]
-pub struct LogLimiter {
+pub(crate) struct LogLimiter {
     warnings: Bucket,
     infos: Bucket,
     /// Lines dropped since the last one that was written.
@@ -47,7 +47,7 @@ impl Bucket {
 
 impl LogLimiter {
     /// Whether a line may be written: if so, returns how many lines before it were dropped.
-    pub fn allow(&mut self, now_ms: u64, level: LogLevel) -> Option<u64> {
+    pub(crate) fn allow(&mut self, now_ms: u64, level: LogLevel) -> Option<u64> {
         let bucket = match level {
             LogLevel::Debug | LogLevel::Info => &mut self.infos,
             LogLevel::Warn | LogLevel::Error => &mut self.warnings,

@@ -187,7 +187,7 @@ impl Primary {
         self.first_backup_by_ms = Some(now_ms + FIRST_BACKUP_WITHIN_MS);
     }
 
-    pub fn awaits_first_backup(&self) -> bool {
+    pub(crate) fn awaits_first_backup(&self) -> bool {
         self.first_backup_by_ms.is_some()
     }
 
@@ -203,7 +203,7 @@ impl Primary {
     }
 
     /// Begins to move the match. It has stayed when [`Primary::is_moving`] is false again.
-    pub fn begin_move(&mut self, now_ms: u64, room: &mut Room, to: NodeLife, cause: MoveCause) {
+    pub(crate) fn begin_move(&mut self, now_ms: u64, room: &mut Room, to: NodeLife, cause: MoveCause) {
         room.mark_changed();
         self.inputs.push(Input::Move(to.clone()));
         self.moving = Some(Move {
@@ -219,7 +219,7 @@ impl Primary {
     }
 
     /// Since when the match stands still for its next owner.
-    pub fn yielded_ms(&self) -> Option<u64> {
+    pub(crate) fn yielded_ms(&self) -> Option<u64> {
         self.moving.as_ref()?.yielded_ms
     }
 
@@ -238,12 +238,12 @@ impl Primary {
     }
 
     /// Whether everything has left that the room had to send or to do.
-    pub fn is_settled(&self) -> bool {
+    pub(crate) fn is_settled(&self) -> bool {
         self.held.is_empty() && self.writes.is_empty() && self.caused.is_empty()
     }
 
     /// Whether the room must take nothing more until the backup has answered, or the match has moved.
-    pub fn is_blocked(&self, room: &Room) -> bool {
+    pub(crate) fn is_blocked(&self, room: &Room) -> bool {
         let is_ahead = room.game().uncopied().is_some_and(|records| {
             self.lag() + records.events() >= AHEAD_EVENTS_MAX || records.len() as u64 >= AHEAD_BYTES_MAX
         });

@@ -224,7 +224,7 @@ impl Room {
         &self.game
     }
 
-    pub fn into_game(self) -> Match {
+    pub(crate) fn into_game(self) -> Match {
         self.game
     }
 
@@ -247,7 +247,7 @@ impl Room {
     }
 
     /// Whether the room has asked for its end to be written.
-    pub fn is_end_reported(&self) -> bool {
+    pub(crate) fn is_end_reported(&self) -> bool {
         self.life.is_end_reported()
     }
 
@@ -286,12 +286,12 @@ impl Room {
     }
 
     /// Records how long the last [`Room::renew_base`] took.
-    pub fn base_took(&mut self, took: Duration) {
+    pub(crate) fn base_took(&mut self, took: Duration) {
         self.game.note_base_time(took);
     }
 
     /// The step that ends now had a tick, and took this long.
-    pub fn tick_took(&mut self, now_ms: u64, took: Duration) {
+    pub(crate) fn tick_took(&mut self, now_ms: u64, took: Duration) {
         self.tick_pace.leave_room(now_ms, took);
     }
 
@@ -557,7 +557,7 @@ impl Room {
 
     /// Whether lists that show the match like this are up to date. Called after every batch of events, so it copies
     /// nothing.
-    pub fn is_listed_as(&self, shown: Option<&ListedMatch>) -> bool {
+    pub(crate) fn is_listed_as(&self, shown: Option<&ListedMatch>) -> bool {
         let part = self.game.part();
         let listed = self.life.is_running() && part.start().listed && !self.config.private;
         match shown {

@@ -238,14 +238,14 @@ impl Stream {
     }
 
     /// Whether the seat was added by this join.
-    pub fn has_join(&self, seat: Seat, req: u64) -> bool {
+    pub(crate) fn has_join(&self, seat: Seat, req: u64) -> bool {
         self.seats
             .get(&seat)
             .is_some_and(|seat| seat.left_at.is_none() && seat.req == req)
     }
 
     /// The join that added the seat, unless that came after this output.
-    pub fn join_before(&self, seat: Seat, seq: u64) -> Option<u64> {
+    pub(crate) fn join_before(&self, seat: Seat, seq: u64) -> Option<u64> {
         self.seats
             .get(&seat)
             .filter(|seat| seat.since < seq)
@@ -270,7 +270,7 @@ impl Stream {
     }
 
     /// Sets from which `seq` on the client of this seat gets what it missed, with the answer to its join.
-    pub fn set_resumed_from(&mut self, seat: Seat, since: Option<u64>) {
+    pub(crate) fn set_resumed_from(&mut self, seat: Seat, since: Option<u64>) {
         if let Some(seat) = self.seats.get_mut(&seat) {
             seat.resumed_from = since;
             self.is_changed = true;
@@ -285,7 +285,7 @@ impl Stream {
     }
 
     /// Sets when the client of this seat asked for it.
-    pub fn set_asked(&mut self, seat: Seat, at_ms: u64) {
+    pub(crate) fn set_asked(&mut self, seat: Seat, at_ms: u64) {
         if let Some(seat) = self.seats.get_mut(&seat) {
             seat.asked_ms = Some(at_ms);
         }
@@ -297,7 +297,7 @@ impl Stream {
     }
 
     /// Whether a gateway that has everything up to `last` does not know yet that the player is seated.
-    pub fn is_unannounced(&self, seat: Seat, last: u64) -> bool {
+    pub(crate) fn is_unannounced(&self, seat: Seat, last: u64) -> bool {
         self.seats.get(&seat).is_some_and(|seat| last <= seat.since)
     }
 
@@ -310,7 +310,7 @@ impl Stream {
     }
 
     /// The player has left the seat, but must still get its outputs up to `seq`. `last_n` is the last applied input.
-    pub fn mark_left(&mut self, seat: Seat, seq: u64, last_n: u64) {
+    pub(crate) fn mark_left(&mut self, seat: Seat, seq: u64, last_n: u64) {
         self.is_changed |= self.seats.contains_key(&seat);
         if seq <= self.confirmed || (!self.stalled && self.collected <= self.confirmed) {
             self.seats.remove(&seat);
@@ -342,7 +342,7 @@ impl Stream {
     }
 
     /// Adds a step of the synced state, if the gateway can follow it. Otherwise [`Stream::complete_state`] adds a snapshot.
-    pub fn collect_step(&mut self, step: &Step) {
+    pub(crate) fn collect_step(&mut self, step: &Step) {
         let is_followed = self.state_seq == Some(step.after) && !self.stalled && !self.seats.is_empty();
         self.state_seq = (is_followed && self.step_bytes <= STEP_BYTES_MAX).then_some(step.seq);
         if self.state_seq.is_some() {
@@ -352,7 +352,12 @@ impl Stream {
     }
 
     /// Puts a snapshot before all waiting items unless the gateway has this state after them. `snapshot` is shared by the match's streams.
-    pub fn complete_state(&mut self, state: &Replica, inputs: Option<&InputSchema>, snapshot: &mut Option<Bytes>) {
+    pub(crate) fn complete_state(
+        &mut self,
+        state: &Replica,
+        inputs: Option<&InputSchema>,
+        snapshot: &mut Option<Bytes>,
+    ) {
         if self.lacks(state) {
             self.state_seq = Some(state.seq());
             self.items.retain(|item| !matches!(item, Item::Step(_)));
@@ -371,7 +376,7 @@ impl Stream {
     }
 
     /// The match's head has changed, which the next frame says.
-    pub fn renew_head(&mut self) {
+    pub(crate) fn renew_head(&mut self) {
         (self.head_due, self.check_due) = (true, true);
     }
 
@@ -388,7 +393,7 @@ impl Stream {
     }
 
     /// Inserts an item that is not an output at a position of [`Stream::place`].
-    pub fn item_at(&mut self, place: usize, item: Item) {
+    pub(crate) fn item_at(&mut self, place: usize, item: Item) {
         if !self.stalled {
             self.items.insert(place.min(self.items.len()), item);
         }
@@ -402,7 +407,7 @@ impl Stream {
     }
 
     /// Adds all known failures of a seat, oldest first, unless the next frame has them: a gateway resends many inputs at once.
-    pub fn repeat_failures(&mut self, items: impl Iterator<Item = Item>) {
+    pub(crate) fn repeat_failures(&mut self, items: impl Iterator<Item = Item>) {
         let mut items = items.peekable();
         if !self.stalled && items.peek().is_some_and(|oldest| !self.before_acks.contains(oldest)) {
             self.before_acks.extend(items);
@@ -458,7 +463,7 @@ impl Stream {
     }
 
     /// Whether the gateway has confirmed all that was sent.
-    pub fn is_settled(&self) -> bool {
+    pub(crate) fn is_settled(&self) -> bool {
         !self.stalled && self.items.is_empty() && self.acks.is_empty() && self.confirmed >= self.sent
     }
 
@@ -492,7 +497,7 @@ impl Stream {
 
     /// The next frame, if there is anything to send. If the transport refuses it, the caller must call
     /// [`Stream::refused`].
-    pub fn take_frame(&mut self, match_id: MatchId, epoch: u64, head: &Arc<MatchHead>) -> Option<DownFrame> {
+    pub(crate) fn take_frame(&mut self, match_id: MatchId, epoch: u64, head: &Arc<MatchHead>) -> Option<DownFrame> {
         if !self.has_frame() {
             return None;
         }

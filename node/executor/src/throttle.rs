@@ -44,7 +44,7 @@ const SUSPECTED_MAX: Duration = Duration::from_secs(60);
 
 /// The accounts, on the caller's clock. Balanced ones are removed with the next addition.
 #[derive(Debug, Default)]
-pub struct Throttle(HashMap<Digest, Account>);
+pub(crate) struct Throttle(HashMap<Digest, Account>);
 
 #[derive(Debug, Default)]
 struct Account {
@@ -64,14 +64,14 @@ pub(crate) enum Work {
 
 /// On which thread a call was cut off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CutOn {
+pub(crate) enum CutOn {
     Ordinary,
     Slow,
 }
 
 impl Throttle {
     /// Adds a call that was cut off, and cost this much. Returns how long its match must rest.
-    pub fn add(&mut self, module: Digest, cost: Duration, on: CutOn, now: Duration) -> Duration {
+    pub(crate) fn add(&mut self, module: Digest, cost: Duration, on: CutOn, now: Duration) -> Duration {
         let account = self.account(module, now);
         account.balanced_at =
             (account.balanced_at.max(now) + cost.min(COUNTED_MAX) * PARTS).min(now + AHEAD_MAX + REST_MAX);
@@ -84,7 +84,7 @@ impl Throttle {
     }
 
     /// Adds a call of a running match for which other matches have waited so long.
-    pub fn held_up(&mut self, module: Digest, waited: Duration, now: Duration) {
+    pub(crate) fn held_up(&mut self, module: Digest, waited: Duration, now: Duration) {
         self.count(module, Work::Play, waited, now);
     }
 
@@ -101,7 +101,7 @@ impl Throttle {
     }
 
     /// For how much longer matches of the module rest whose calls are cut off now, and no new one may be started.
-    pub fn rest(&self, module: Digest, now: Duration) -> Duration {
+    pub(crate) fn rest(&self, module: Digest, now: Duration) -> Duration {
         let account = self.0.get(&module);
         account.map_or(Duration::ZERO, |account| {
             account.balanced_at.saturating_sub(now + AHEAD_MAX)
@@ -109,7 +109,7 @@ impl Throttle {
     }
 
     /// Until when new matches of the module, and those that make a long call now, stay on a slow thread.
-    pub fn suspected_until(&self, module: Digest, now: Duration) -> Option<Duration> {
+    pub(crate) fn suspected_until(&self, module: Digest, now: Duration) -> Option<Duration> {
         self.overdrawn_until(module, Work::Play, now)
     }
 

@@ -77,7 +77,7 @@ impl Limits {
     }
 
     /// Counts a malformed frame. Returns false if it is one too many.
-    pub fn bad_frame(&mut self, now: Instant) -> bool {
+    pub(crate) fn bad_frame(&mut self, now: Instant) -> bool {
         while self
             .bad_frames
             .front()

@@ -78,19 +78,19 @@ impl Close {
         code: 1001,
         reason: "going_away",
     };
-    pub const PROTOCOL: Self = Self {
+    pub(crate) const PROTOCOL: Self = Self {
         code: 1002,
         reason: "protocol",
     };
-    pub const NOT_UTF8: Self = Self {
+    pub(crate) const NOT_UTF8: Self = Self {
         code: 1007,
         reason: "not_utf8",
     };
-    pub const AUTH_TIMEOUT: Self = Self {
+    pub(crate) const AUTH_TIMEOUT: Self = Self {
         code: 1008,
         reason: "auth_timeout",
     };
-    pub const RATE_LIMITED: Self = Self {
+    pub(crate) const RATE_LIMITED: Self = Self {
         code: 1008,
         reason: "rate_limited",
     };
@@ -114,7 +114,7 @@ impl Close {
         code: 1008,
         reason: "sign_in_expired",
     };
-    pub const SLOW_CONSUMER: Self = Self {
+    pub(crate) const SLOW_CONSUMER: Self = Self {
         code: 1008,
         reason: "slow_consumer",
     };
@@ -122,7 +122,7 @@ impl Close {
         code: 1009,
         reason: "too_large",
     };
-    pub const INTERNAL: Self = Self {
+    pub(crate) const INTERNAL: Self = Self {
         code: 1011,
         reason: "internal",
     };

@@ -28,13 +28,13 @@ impl Proxies {
     }
 
     /// Whether a connection from here must begin with a header of the PROXY protocol.
-    pub fn uses_proxy_protocol(&self, peer: SocketAddr) -> bool {
+    pub(crate) fn uses_proxy_protocol(&self, peer: SocketAddr) -> bool {
         self.proxy_protocol && self.is_trusted(peer.ip())
     }
 
     /// Whether a request has left its client over TLS. The `X-Forwarded-Proto` of a trusted proxy decides, and without that the
     /// connection to this node.
-    pub fn is_encrypted(&self, peer: SocketAddr, headers: &HeaderMap, has_tls: bool) -> bool {
+    pub(crate) fn is_encrypted(&self, peer: SocketAddr, headers: &HeaderMap, has_tls: bool) -> bool {
         let lines = headers.get_all("x-forwarded-proto").into_iter();
         let mut hops = lines
             .flat_map(|line| line.as_bytes().split(|byte| *byte == b','))
@@ -64,7 +64,7 @@ impl Proxies {
 
 /// Whether an HTTP proxy has passed on a request, trusted or not. Some proxies add no header. They are recognised by
 /// the `host` header, which has the proxy's port or none. `ports`: those under which clients reach this node directly.
-pub fn is_forwarded(headers: &HeaderMap, ports: &[u16]) -> bool {
+pub(crate) fn is_forwarded(headers: &HeaderMap, ports: &[u16]) -> bool {
     let headers_of_proxies = [X_FORWARDED_FOR, header::FORWARDED, header::VIA];
     if headers_of_proxies.iter().any(|name| headers.contains_key(name)) {
         return true;

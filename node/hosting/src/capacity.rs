@@ -264,7 +264,7 @@ impl Capacity {
     }
 
     /// Whether there is room for a new copy of this size. After a refusal the node takes none for a while.
-    pub fn admit_copy(&self, bytes: u64) -> bool {
+    pub(crate) fn admit_copy(&self, bytes: u64) -> bool {
         let mut figures = self.measured();
         let fits = figures.memory_left(COPIES_PERCENT, figures.memory_used) > bytes;
         if !fits {
@@ -274,12 +274,12 @@ impl Capacity {
     }
 
     /// Whether a match with so much memory may begin to copy itself to a new backup now. When a node dies, many want to at once.
-    pub fn admit_snapshot(&self, bytes: u64) -> bool {
+    pub(crate) fn admit_snapshot(&self, bytes: u64) -> bool {
         self.measured().admit_snapshot(boot_ms(), bytes)
     }
 
     /// Reserves what it takes to make a match of a copy, if a node with this many matches has that.
-    pub fn reserve_start(&self, matches: u64, bytes: u64) -> Option<Reservation> {
+    pub(crate) fn reserve_start(&self, matches: u64, bytes: u64) -> Option<Reservation> {
         let mut figures = self.measured();
         figures.may_start(matches, bytes).then(|| {
             figures.starting += 1;
@@ -301,7 +301,7 @@ impl Capacity {
         self.0.lock().of_mods = matches;
     }
 
-    pub fn set_reserve(&self, reserve: Reserve) {
+    pub(crate) fn set_reserve(&self, reserve: Reserve) {
         self.0.lock().reserve = reserve;
     }
 

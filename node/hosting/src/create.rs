@@ -404,7 +404,7 @@ impl Matches {
     }
 
     /// The less loaded of two random ready nodes other than this one.
-    pub fn place_beside(&self, node: &NodeName) -> Option<NodeName> {
+    pub(crate) fn place_beside(&self, node: &NodeName) -> Option<NodeName> {
         self.place_among(|name| name != node)
     }
 

@@ -111,7 +111,7 @@ impl Matches {
     }
 
     /// This node's part of a list.
-    pub fn list_here(&self, query: &ListQuery) -> Vec<ListedMatch> {
+    pub(crate) fn list_here(&self, query: &ListQuery) -> Vec<ListedMatch> {
         let limit = query.limit.min(LIST_MAX) as usize;
         self.executor.list(query.after, limit, |listing| {
             let Some(listed) = &listing.listed else { return false };

@@ -247,7 +247,7 @@ fn unreadable(error: &dyn std::error::Error) -> Refusal {
 /// # Errors
 /// `match.not_found`, `unavailable`.
 #[boxed]
-pub async fn unless_erased(store: &Store, row: &MatchRow) -> Result<(), Refusal> {
+pub(crate) async fn unless_erased(store: &Store, row: &MatchRow) -> Result<(), Refusal> {
     if row.status.is_live() {
         return Ok(());
     }

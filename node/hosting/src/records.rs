@@ -105,7 +105,7 @@ impl Records {
     ///
     /// # Errors
     /// The store's. The players stay queued.
-    pub async fn write_players_of(&self, match_id: MatchId) -> Result<(), StoreError> {
+    pub(crate) async fn write_players_of(&self, match_id: MatchId) -> Result<(), StoreError> {
         let _turn = self.turn.acquire().await;
         let mut players = self.waiting().take(match_id);
         if !players.is_empty() {

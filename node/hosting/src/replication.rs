@@ -130,7 +130,7 @@ impl Replicator {
     }
 
     /// Whether matches of this node can be copied to that one.
-    pub fn can_copy_to(&self, node: &NodeName) -> bool {
+    pub(crate) fn can_copy_to(&self, node: &NodeName) -> bool {
         self.is_on() && self.parts.member.find(node).is_some_and(|member| takes_copies(&member))
     }
 

@@ -362,7 +362,7 @@ impl Matches {
     }
 
     /// Puts a match on its thread. Nothing is sent before the match is released.
-    pub async fn put_on_thread(&self, row: &MatchRow, module: Module, origin: Origin) -> Result<(), Refusal> {
+    pub(crate) async fn put_on_thread(&self, row: &MatchRow, module: Module, origin: Origin) -> Result<(), Refusal> {
         let config = self.room_config(row, &module);
         let metrics = self.context.metrics().module(&row.module);
         // A node of the release before has written this row, with the limits of the game.
@@ -451,7 +451,7 @@ impl Matches {
     }
 
     /// Starts a match whose row waited, and logs errors: there is no caller who could be told.
-    pub async fn start_and_log(self: Arc<Self>, row: MatchRow) {
+    pub(crate) async fn start_and_log(self: Arc<Self>, row: MatchRow) {
         let match_id = row.id;
         match self.start(row, None).await {
             Ok(()) => {}

@@ -11,7 +11,7 @@ use rookery_store::{self as store, Configuration, MatchRow, NewMatch};
 const HOME: &str = "region";
 
 /// The limits for a match that is created now, as text for its row. The match keeps them for its whole life.
-pub fn limits_text(config: &Config) -> String {
+pub(crate) fn limits_text(config: &Config) -> String {
     serde_json::to_string(&limits(config)).expect("limits are plain numbers")
 }
 
@@ -97,7 +97,7 @@ pub fn row_of(new: NewMatch, epoch: u64, created_at_ms: u64) -> MatchRow {
 }
 
 /// The store's value for a manifest's durability.
-pub fn stored_durability(durability: Durability) -> store::Durability {
+pub(crate) fn stored_durability(durability: Durability) -> store::Durability {
     match durability {
         Durability::Memory => store::Durability::Memory,
         Durability::Replicated => store::Durability::Replicated,

@@ -195,7 +195,7 @@ async fn restore(matches: &Arc<Matches>, taken: Vec<MatchRow>) {
 /// Hands back the matches of a node that stops: they stop sending and are saved a last time, and other nodes may take
 /// them over at once.
 #[boxed]
-pub async fn hand_back(matches: &Arc<Matches>) -> Result<(), StoreError> {
+pub(crate) async fn hand_back(matches: &Arc<Matches>) -> Result<(), StoreError> {
     hand_back_around(matches, Instant::now(), async {}).await
 }
 

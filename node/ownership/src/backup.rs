@@ -145,7 +145,7 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
     }
 
     /// Whether this node has become the owner. The machine goes when the owner stops.
-    pub fn is_promoted(&self) -> bool {
+    pub(crate) fn is_promoted(&self) -> bool {
         self.is_promoted
     }
 

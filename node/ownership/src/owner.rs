@@ -165,7 +165,7 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
     }
 
     /// The nodes that get the records: the backup, and the one that is to replace it.
-    pub fn followers(&self) -> impl Iterator<Item = &N> {
+    pub(crate) fn followers(&self) -> impl Iterator<Item = &N> {
         self.backup.iter().chain(&self.candidate).map(|follower| &follower.node)
     }
 

@@ -20,7 +20,7 @@ pub const PAGE_BYTES_MAX: u64 = 2 << 30;
 pub const PATH_BYTES_MAX: usize = 512;
 pub const MODULES_MAX: usize = 32;
 /// For all modules together, which are in memory while they are activated.
-pub const MODULES_BYTES_MAX: u64 = 128 << 20;
+pub(crate) const MODULES_BYTES_MAX: u64 = 128 << 20;
 
 /// The content of a release.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

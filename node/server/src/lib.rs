@@ -69,7 +69,7 @@ use self::life_file::LifeFile;
 use self::registration::Registered;
 
 /// Where in its data directory a node keeps compiled code that modules share.
-pub const SHARED_CODE_DIR: &str = rookery_config::ENGINES_DIR;
+pub(crate) const SHARED_CODE_DIR: &str = rookery_config::ENGINES_DIR;
 
 /// A node that reaches no other node within this time starts as a cluster of its own.
 const JOIN_WITHIN: Duration = Duration::from_secs(5);

@@ -54,7 +54,7 @@ const WAITING_MAX: usize = 64;
 
 /// Why a match's line is not written.
 #[derive(Debug, thiserror::Error)]
-pub enum SayError {
+pub(crate) enum SayError {
     #[error("a match may write to rooms, to worlds and to its own channel")]
     Channel,
     #[error("a line may have {max} bytes, and has characters")]
@@ -124,7 +124,7 @@ impl Chat {
     /// A session is about to be opened here whose client was in these channels before, and has
     /// their lines up to these numbers. This is called before the session can receive anything:
     /// the lines of a conversation are withheld until it was served the ones that it missed.
-    pub fn session_opening(&self, session: &Arc<Session>, channels: Vec<(String, u64)>) {
+    pub(crate) fn session_opening(&self, session: &Arc<Session>, channels: Vec<(String, u64)>) {
         // Joins beyond the limit would be refused one by one.
         let joined_max = self.context.config().limits.channels_per_session as usize;
         self.channels.step(|machine, _, _| {
@@ -310,7 +310,7 @@ impl Chat {
     }
 
     /// There is a new connection to a node, or messages of the old one may be lost.
-    pub fn link_broken(&self, node: &NodeName) {
+    pub(crate) fn link_broken(&self, node: &NodeName) {
         self.channels.step(|channels, _, out| channels.resync(node, out));
         self.compare_soon();
     }

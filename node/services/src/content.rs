@@ -23,7 +23,7 @@ pub use self::task::{Content, GROUP};
 use rookery_store::{ContentPage, ContentRow, content_cost};
 
 /// How often a node compares its replica with the store. A missed announcement must be made up for within 10 s.
-pub const COMPARE_EVERY_MS: u64 = 5_000;
+pub(crate) const COMPARE_EVERY_MS: u64 = 5_000;
 
 /// The pause after a read that failed.
 pub const AGAIN_MS: u64 = 500;

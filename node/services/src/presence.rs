@@ -31,10 +31,10 @@ pub use self::task::Presence;
 use rookery_cluster::directory::Sighting;
 
 /// A player stays online for this long after the last socket was closed. To others, a player who reconnects within it was never offline.
-pub const LINGER_MS: u64 = 3_000;
+pub(crate) const LINGER_MS: u64 = 3_000;
 
 /// The longest status, in characters.
-pub const STATUS_LEN_MAX: usize = 128;
+pub(crate) const STATUS_LEN_MAX: usize = 128;
 
 /// A player's status, from the entries of all nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -98,7 +98,7 @@ pub struct TooMany {
 
 /// The players with sessions on this node, and the players that these sessions watch.
 #[derive(Debug, Default)]
-pub struct PresenceTracker {
+pub(crate) struct PresenceTracker {
     local: BTreeMap<PlayerId, LocalPlayer>,
     /// Players whose last socket was closed, by the time at which they go offline.
     leaving: BTreeSet<(u64, PlayerId)>,
@@ -168,7 +168,7 @@ impl LocalPlayer {
 
 impl PresenceTracker {
     /// A session of the player was opened here.
-    pub fn opened(&mut self, player: PlayerId, session: SessionId, attachment: u64, out: &mut Vec<Effect>) {
+    pub(crate) fn opened(&mut self, player: PlayerId, session: SessionId, attachment: u64, out: &mut Vec<Effect>) {
         let local = self.local.entry(player).or_default();
         if let Some(at_ms) = local.leaving_at_ms.take() {
             self.leaving.remove(&(at_ms, player));
@@ -183,7 +183,7 @@ impl PresenceTracker {
     }
 
     /// The session's socket is closed, and its watches end.
-    pub fn closed(&mut self, now_ms: u64, player: PlayerId, session: SessionId, out: &mut Vec<Effect>) {
+    pub(crate) fn closed(&mut self, now_ms: u64, player: PlayerId, session: SessionId, out: &mut Vec<Effect>) {
         self.unwatch(session, None, out);
         self.screened.remove(&session);
         let Some(local) = self.local.get_mut(&player) else {
@@ -203,7 +203,7 @@ impl PresenceTracker {
     }
 
     /// The session got a seat in a public match.
-    pub fn seated(
+    pub(crate) fn seated(
         &mut self,
         unix_ms: u64,
         player: PlayerId,
@@ -231,7 +231,7 @@ impl PresenceTracker {
     }
 
     /// The session is no longer in that match.
-    pub fn left(&mut self, player: PlayerId, session: SessionId, match_id: MatchId, out: &mut Vec<Effect>) {
+    pub(crate) fn left(&mut self, player: PlayerId, session: SessionId, match_id: MatchId, out: &mut Vec<Effect>) {
         let Some(local) = self.local.get_mut(&player) else {
             return;
         };
@@ -245,7 +245,7 @@ impl PresenceTracker {
     }
 
     /// A session sets the player's status; none clears it.
-    pub fn set_status(
+    pub(crate) fn set_status(
         &mut self,
         unix_ms: u64,
         player: PlayerId,
@@ -271,7 +271,7 @@ impl PresenceTracker {
     ///
     /// # Errors
     /// It would watch more than `max`.
-    pub fn watch(
+    pub(crate) fn watch(
         &mut self,
         session: SessionId,
         players: &BTreeSet<PlayerId>,
@@ -301,7 +301,7 @@ impl PresenceTracker {
 
     /// The directory has answered a session's watch: from here on the session is sent changes. Returns what the answer has. That includes
     /// players whom the session has stopped watching since, because it asked for them.
-    pub fn answer(
+    pub(crate) fn answer(
         &mut self,
         session: SessionId,
         known: Vec<(PlayerId, PlayerStatus)>,
@@ -321,7 +321,7 @@ impl PresenceTracker {
     }
 
     /// The status of a player as a session may see it.
-    pub fn shown_to(&self, session: SessionId, player: PlayerId, player_status: PlayerStatus) -> PlayerStatus {
+    pub(crate) fn shown_to(&self, session: SessionId, player: PlayerId, player_status: PlayerStatus) -> PlayerStatus {
         if self.is_hidden(session, player) {
             PlayerStatus::default()
         } else {
@@ -330,7 +330,7 @@ impl PresenceTracker {
     }
 
     /// Whether a session has had the answer to its watch of a player.
-    pub fn is_answered(&self, session: SessionId, player: PlayerId) -> bool {
+    pub(crate) fn is_answered(&self, session: SessionId, player: PlayerId) -> bool {
         self.watched
             .get(&player)
             .is_some_and(|watched| watched.answered.contains(&session))
@@ -342,7 +342,7 @@ impl PresenceTracker {
     }
 
     /// The store has these as all the players whom a player here is kept apart from.
-    pub fn set_apart(&mut self, player: PlayerId, apart: BTreeSet<PlayerId>, out: &mut Vec<Effect>) {
+    pub(crate) fn set_apart(&mut self, player: PlayerId, apart: BTreeSet<PlayerId>, out: &mut Vec<Effect>) {
         let Some(local) = self.local.get_mut(&player) else {
             return;
         };
@@ -353,7 +353,7 @@ impl PresenceTracker {
     }
 
     /// A player here is kept apart from one more.
-    pub fn keep_apart(&mut self, player: PlayerId, other: PlayerId, out: &mut Vec<Effect>) {
+    pub(crate) fn keep_apart(&mut self, player: PlayerId, other: PlayerId, out: &mut Vec<Effect>) {
         if self
             .local
             .get_mut(&player)
@@ -364,7 +364,7 @@ impl PresenceTracker {
     }
 
     /// Whether the blocks of a player here have been read.
-    pub fn knows_apart(&self, player: PlayerId) -> bool {
+    pub(crate) fn knows_apart(&self, player: PlayerId) -> bool {
         self.local.get(&player).is_none_or(|local| local.knows_apart)
     }
 
@@ -398,7 +398,7 @@ impl PresenceTracker {
     }
 
     /// A session stops watching these players, or all if none are given. Returns those that it still watches.
-    pub fn unwatch(
+    pub(crate) fn unwatch(
         &mut self,
         session: SessionId,
         players: Option<&BTreeSet<PlayerId>>,
@@ -431,7 +431,7 @@ impl PresenceTracker {
     }
 
     /// The status of a watched player, as the directory has it now. Sessions that were sent another one are sent this.
-    pub fn update_watched(&mut self, player: PlayerId, player_status: PlayerStatus, out: &mut Vec<Effect>) {
+    pub(crate) fn update_watched(&mut self, player: PlayerId, player_status: PlayerStatus, out: &mut Vec<Effect>) {
         let Some(watched) = self.watched.get_mut(&player) else {
             return;
         };
@@ -451,7 +451,7 @@ impl PresenceTracker {
     }
 
     /// The entries of all nodes for a player with sessions here. A later status from another node is copied into this node's entry.
-    pub fn adopt(&mut self, player: PlayerId, sightings: &[Sighting], out: &mut Vec<Effect>) {
+    pub(crate) fn adopt(&mut self, player: PlayerId, sightings: &[Sighting], out: &mut Vec<Effect>) {
         let Some(local) = self.local.get_mut(&player) else {
             return;
         };
@@ -473,7 +473,7 @@ impl PresenceTracker {
     }
 
     /// Releases players whose last socket was closed [`LINGER_MS`] ago.
-    pub fn wake(&mut self, now_ms: u64, out: &mut Vec<Effect>) {
+    pub(crate) fn wake(&mut self, now_ms: u64, out: &mut Vec<Effect>) {
         while let Some((at_ms, player)) = self.leaving.first().copied().filter(|(at_ms, _)| *at_ms <= now_ms) {
             self.leaving.remove(&(at_ms, player));
             self.local.remove(&player);
@@ -482,17 +482,17 @@ impl PresenceTracker {
     }
 
     /// When [`PresenceTracker::wake`] is due.
-    pub fn next_wake_ms(&self) -> Option<u64> {
+    pub(crate) fn next_wake_ms(&self) -> Option<u64> {
         self.leaving.first().map(|(at_ms, _)| *at_ms)
     }
 
     /// Players with an open socket here.
-    pub fn players(&self) -> usize {
+    pub(crate) fn players(&self) -> usize {
         self.local.len() - self.leaving.len()
     }
 
     /// Pairs of a session and a player that it watches.
-    pub fn watches(&self) -> usize {
+    pub(crate) fn watches(&self) -> usize {
         self.watches
     }
 }

@@ -128,7 +128,7 @@ impl std::fmt::Debug for Session {
 
 /// The owner of a match announces that a session's player was transferred to it.
 #[derive(Debug, Clone)]
-pub struct IncomingTransfer {
+pub(crate) struct IncomingTransfer {
     /// The match that they left.
     pub from: MatchId,
     pub to: MatchId,
@@ -198,7 +198,7 @@ impl Session {
     }
 
     /// The player has signed out: the connection ends.
-    pub fn sign_out(&self) {
+    pub(crate) fn sign_out(&self) {
         self.outbox.close(Close::SIGNED_OUT);
     }
 
@@ -280,7 +280,7 @@ impl Session {
     }
 
     /// Remembers the name by which the client joined a match.
-    pub fn remember_name(&self, name: &str, match_id: MatchId) {
+    pub(crate) fn remember_name(&self, name: &str, match_id: MatchId) {
         let matches = self.matches();
         let mut names = self.names.lock();
         // Drops the names of matches in which the session is no more, so that there is at most one more name than there
@@ -311,7 +311,7 @@ impl Session {
     /// The owner of a match announces that the player was transferred to it. The session follows, with two exceptions:
     /// it is in that match already or has asked for a seat, or it has a seat in the match they came from, which was
     /// restored and does not know that they left.
-    pub fn player_arrived(self: &Arc<Self>, transfer: IncomingTransfer) {
+    pub(crate) fn player_arrived(self: &Arc<Self>, transfer: IncomingTransfer) {
         let IncomingTransfer { from, to, owner, epoch } = transfer;
         let (there, left) = {
             let matches = self.matches();
@@ -348,7 +348,11 @@ impl Session {
         clippy::result_large_err,
         reason = "the request itself comes back, and only when a link was retired"
     )]
-    pub fn request_seat(&self, link: &SharedLink, request: SeatRequest<Session>) -> Result<(), SeatRequest<Session>> {
+    pub(crate) fn request_seat(
+        &self,
+        link: &SharedLink,
+        request: SeatRequest<Session>,
+    ) -> Result<(), SeatRequest<Session>> {
         let mut held = link.lock();
         if held.is_retired() {
             return Err(request);

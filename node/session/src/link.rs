@@ -37,7 +37,7 @@ use rookery_protocol::{MatchId, NodeLife, NodeName, Seat};
 
 use self::confirmation::Confirmation;
 use self::input_queue::Pace;
-pub use self::inputs::ClientInput;
+pub(crate) use self::inputs::ClientInput;
 use self::refusals::outcome_unknown;
 pub use self::refusals::over;
 use self::requests::{Detaching, Pending};
@@ -48,7 +48,7 @@ pub use crate::seat_request::{JoinOptions, SeatRequest};
 
 /// How long joins, leaves and inputs without a number wait for an answer while the owner cannot be reached: 10 s, in
 /// which a take-over is done, and 5 s more.
-pub const HOLD_MS: u64 = 15_000;
+pub(crate) const HOLD_MS: u64 = 15_000;
 
 /// An acknowledgement is held back so that it can be sent with the next output. Half of this is the longest that it is
 /// held.
@@ -92,7 +92,7 @@ impl Route {
 }
 
 /// One match, as this gateway knows it.
-pub struct MatchLink<L> {
+pub(crate) struct MatchLink<L> {
     match_id: MatchId,
     stream: u64,
     route: Route,
@@ -124,7 +124,7 @@ pub struct MatchLink<L> {
 
 impl<L: Listener> MatchLink<L> {
     /// Creates a link that nobody uses yet. `stream` must be higher than that of every earlier link of this gateway.
-    pub fn new(match_id: MatchId, stream: u64, route: Route) -> Self {
+    pub(crate) fn new(match_id: MatchId, stream: u64, route: Route) -> Self {
         Self {
             match_id,
             stream,
@@ -148,11 +148,11 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    pub fn match_id(&self) -> MatchId {
+    pub(crate) fn match_id(&self) -> MatchId {
         self.match_id
     }
 
-    pub fn route(&self) -> &Route {
+    pub(crate) fn route(&self) -> &Route {
         &self.route
     }
 
@@ -162,46 +162,46 @@ impl<L: Listener> MatchLink<L> {
     }
 
     /// Marks the link as removed from the hub. A caller that still holds it must get another one.
-    pub fn retire(&mut self) {
+    pub(crate) fn retire(&mut self) {
         self.retired = true;
     }
 
-    pub fn is_retired(&self) -> bool {
+    pub(crate) fn is_retired(&self) -> bool {
         self.retired
     }
 
     /// Whether it is known what the match is: its module, codec and tick rate.
-    pub fn is_known(&self) -> bool {
+    pub(crate) fn is_known(&self) -> bool {
         self.head.is_some()
     }
 
     /// Sets what the match is from another source than its owner.
-    pub fn describe(&mut self, head: MatchHead) {
+    pub(crate) fn describe(&mut self, head: MatchHead) {
         self.head.get_or_insert(Arc::new(head));
     }
 
     /// Whether a seat in this match outlives its player's session.
-    pub fn keeps_seats(&self) -> bool {
+    pub(crate) fn keeps_seats(&self) -> bool {
         self.head.as_ref().is_some_and(|head| head.keeps_seats)
     }
 
     /// Whether no session here needs the link.
-    pub fn is_idle(&self) -> bool {
+    pub(crate) fn is_idle(&self) -> bool {
         self.seats.is_empty() && self.pending.is_empty() && self.detaching.is_empty()
     }
 
     /// Whether the match is over for this gateway. A session that joins again needs a new link.
-    pub fn is_over(&self) -> bool {
+    pub(crate) fn is_over(&self) -> bool {
         self.over
     }
 
     /// Whether the owner is this life of that node, or an earlier one.
-    pub fn is_owned_by(&self, node: &NodeName, generation: u64) -> bool {
+    pub(crate) fn is_owned_by(&self, node: &NodeName, generation: u64) -> bool {
         matches!(&self.route, Route::Known { owner, .. } if owner.name == *node && owner.generation <= generation)
     }
 
     /// Whether [`MatchLink::wake`] has anything to do.
-    pub fn needs_wake(&self) -> bool {
+    pub(crate) fn needs_wake(&self) -> bool {
         self.confirmation.is_behind(self.last)
             || self.is_in_doubt
             || !self.pending.is_empty()
@@ -218,7 +218,7 @@ impl<L: Listener> MatchLink<L> {
     }
 
     /// The number of joins, leaves and inputs that the owner has not answered.
-    pub fn unanswered(&self) -> usize {
+    pub(crate) fn unanswered(&self) -> usize {
         let seats = self.seats.values();
         let inputs = seats.map(|local| local.inputs.unacked().count() + local.unnumbered.len());
         self.pending.len() + inputs.sum::<usize>()
@@ -226,7 +226,7 @@ impl<L: Listener> MatchLink<L> {
 
     /// Does what is due: sends acknowledgements that were held for an output, refuses requests that timed out, resends
     /// the others, and confirms outputs to the owner. Called every 50 ms.
-    pub fn wake(&mut self, now_ms: u64, uplink: &impl Uplink) {
+    pub(crate) fn wake(&mut self, now_ms: u64, uplink: &impl Uplink) {
         let match_id = self.match_id;
         let owner = match &self.route {
             Route::Known { owner, .. } => Some(owner.clone()),

@@ -42,7 +42,7 @@ impl Sessions {
     }
 
     /// The sessions of the sign-ins that fit.
-    pub fn of_sign_ins(&self, fits: impl Fn(&str) -> bool) -> Vec<Arc<Session>> {
+    pub(crate) fn of_sign_ins(&self, fits: impl Fn(&str) -> bool) -> Vec<Arc<Session>> {
         let index = self.0.lock();
         let fitting = index
             .by_id

@@ -114,7 +114,8 @@ pub use self::jobs::{
 pub use self::journals::{JournalPiece, ZoneWrite};
 pub use self::leases::row::LeaseRow;
 pub use self::ledger::LedgerLine;
-pub use self::links::{HeldCredential, Linking, Unlink, Unlinking, provider_key, split_provider_key};
+pub(crate) use self::links::split_provider_key;
+pub use self::links::{HeldCredential, Linking, Unlink, Unlinking, provider_key};
 pub use self::logs::LogRow;
 pub use self::losses::{Loss, Sight};
 pub use self::matches::{
@@ -146,7 +147,8 @@ pub use self::players::{
 };
 pub use self::provider_tokens::{DueToken, ProviderToken};
 pub use self::recorded::{Appended, NewPiece, RecordedMatch, RecordingBound, RecordingLimits, StoredPiece};
-pub use self::records::{RECORD_PLAYERS_MAX, RecordQuery, RecordRow};
+pub(crate) use self::records::RECORD_PLAYERS_MAX;
+pub use self::records::{RecordQuery, RecordRow};
 pub use self::relations::{
     BadGroup, GroupRow, Limit, Paging, Relate, RelateRefusal, Related, RelationChange, Shown, SocialLimits, Target,
 };

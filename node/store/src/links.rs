@@ -69,7 +69,7 @@ pub fn provider_key(provider: &str, subject: &str) -> String {
 }
 
 /// Returns the provider and the subject of a key that [`provider_key`] has made.
-pub fn split_provider_key(key: &str) -> Option<(&str, &str)> {
+pub(crate) fn split_provider_key(key: &str) -> Option<(&str, &str)> {
     key.strip_prefix("provider\n")?.split_once('\n')
 }
 

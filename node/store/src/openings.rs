@@ -33,7 +33,7 @@ impl Store {
     }
 
     /// Creates an account and applies commits in their order, if the outcome of each `passes`. May be repeated if each commit has a key.
-    pub async fn open_account_with(
+    pub(crate) async fn open_account_with(
         &self,
         account: &NewAccount,
         commits: &[Commit],

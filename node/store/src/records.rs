@@ -17,7 +17,7 @@ use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
 /// The most players that are returned with one record. The others find it among their own records.
-pub const RECORD_PLAYERS_MAX: u32 = 256;
+pub(crate) const RECORD_PLAYERS_MAX: u32 = 256;
 
 /// An ended match and its players.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -22,7 +22,7 @@ pub fn project_in(root: &Path) -> Option<PathBuf> {
 }
 
 /// Returns the line that says how to open a game's Godot project, if it has one.
-pub fn how_to_open(root: &Path) -> Option<String> {
+pub(crate) fn how_to_open(root: &Path) -> Option<String> {
     let dir = project_in(root)?;
     let dir = dir.strip_prefix(".").unwrap_or(&dir).display();
     Some(format!(

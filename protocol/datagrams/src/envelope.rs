@@ -189,7 +189,7 @@ pub fn mark(number: u64) -> Vec<u8> {
 ///
 /// # Errors
 /// The frame begins as a mark, and is none.
-pub fn read_mark(frame: &[u8]) -> Result<Option<u64>, Damaged> {
+pub(crate) fn read_mark(frame: &[u8]) -> Result<Option<u64>, Damaged> {
     let Some(mut rest) = frame.strip_prefix(&MARK) else {
         return Ok(None);
     };

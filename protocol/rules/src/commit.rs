@@ -72,7 +72,7 @@ pub struct OpsCheck {
 
 impl OpsCheck {
     /// The error of a strict commit whose key is known with other operations.
-    pub const REUSED: &str = "key_reused";
+    pub(crate) const REUSED: &str = "key_reused";
 }
 
 /// How much the receipts of one player's calls may take.
@@ -391,7 +391,7 @@ impl Commit {
     }
 
     /// A match's own key with the namespace, and the check of the operations under it.
-    pub fn checked_key(&self) -> Option<((String, String), OpsCheck)> {
+    pub(crate) fn checked_key(&self) -> Option<((String, String), OpsCheck)> {
         let check = self.ops_check?;
         Some((self.key_names().next()?, check))
     }

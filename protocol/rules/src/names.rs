@@ -6,7 +6,7 @@ use unicode_normalization::UnicodeNormalization;
 use unicode_properties::{GeneralCategoryGroup, UnicodeGeneralCategory};
 
 /// The Braille cell without a dot, which looks like a space.
-pub const BLANK: char = '\u{2800}';
+pub(crate) const BLANK: char = '\u{2800}';
 
 /// So many `ss` of a name are also looked for as `ß`. Each doubles the look-ups.
 const SHARP_S_MAX: usize = 3;

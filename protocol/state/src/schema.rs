@@ -11,10 +11,10 @@ use serde::Deserialize;
 pub const MANIFEST_KEY: &str = "state";
 
 /// The most tables of a schema.
-pub const TABLES_MAX: usize = 64;
+pub(crate) const TABLES_MAX: usize = 64;
 
 /// The longest history of a table.
-pub const HISTORY_MS_MAX: u32 = 2_000;
+pub(crate) const HISTORY_MS_MAX: u32 = 2_000;
 
 /// A schema that cannot be used. The text is for the author.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -114,7 +114,7 @@ pub enum KeyKind {
 
 impl KeyKind {
     /// Whether tables with these keys are maps, whose rows can be deleted and set again.
-    pub fn is_of_map(self) -> bool {
+    pub(crate) fn is_of_map(self) -> bool {
         matches!(self, Self::Int | Self::Seat | Self::Text)
     }
 }

@@ -22,7 +22,7 @@ struct HistoryRequest {
 
 /// The samples of all nodes, the oldest first. A node that has died keeps its samples.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-pub struct HistoryView {
+pub(crate) struct HistoryView {
     /// The database's time, in Unix milliseconds.
     pub now: u64,
     /// The time between two samples of one node.
@@ -32,7 +32,7 @@ pub struct HistoryView {
 
 /// The figures of one node at one time.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-pub struct SampleView {
+pub(crate) struct SampleView {
     pub at: u64,
     pub node: String,
     #[serde(flatten)]

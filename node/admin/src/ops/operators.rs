@@ -29,7 +29,7 @@ const EXPIRY_MAX: u64 = 253_402_300_799_999;
 
 /// The sender of the request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct CallerView {
+pub(crate) struct CallerView {
     pub name: String,
     pub classes: BTreeSet<Class>,
     /// Whether the caller has all rights, with that to make and revoke tokens.

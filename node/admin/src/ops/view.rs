@@ -434,7 +434,7 @@ impl From<rookery_store::RecordedMatch> for RecordedView {
 
 /// How to remove a version of a module.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
-pub struct RemovalRequest {
+pub(crate) struct RemovalRequest {
     /// Also if whole recordings need it. Their events under this version can then be listed, and not replayed.
     pub force: Option<bool>,
 }

@@ -72,7 +72,7 @@ pub(super) fn has_hashed_name(path: &str) -> bool {
 }
 
 /// Whether a file's name has the hash of its content, as `main-0f3a9c1b5d7e2468.js` has.
-pub fn is_hashed(name: &str) -> bool {
+pub(crate) fn is_hashed(name: &str) -> bool {
     let is_hash = |word: &str| {
         word.len() >= HASH_DIGITS
             && word.bytes().all(|byte| byte.is_ascii_hexdigit())

@@ -13,14 +13,14 @@ const ASSETS: [&str; 14] = [
 
 /// The file for paths that have none.
 #[derive(Debug, Clone)]
-pub struct Fallback {
+pub(crate) struct Fallback {
     pub(super) file: String,
     /// Whether `/dev` is the node's own.
     pub(super) has_playground: bool,
 }
 
 impl Fallback {
-    pub fn of(config: &Config) -> Option<Self> {
+    pub(crate) fn of(config: &Config) -> Option<Self> {
         Some(Self {
             file: config.page_fallback()?.into(),
             has_playground: config.node.playground,

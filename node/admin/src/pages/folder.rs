@@ -21,8 +21,9 @@ use rookery_platform::paths;
 use tracing::warn;
 use unicode_normalization::UnicodeNormalization;
 
+pub(crate) use super::answer::is_hashed;
 use super::answer::{FOR_GOOD, REVALIDATED, has_hashed_name, into_folder, not_found, requested, vary_by};
-pub use super::answer::{HASH_DIGITS, SERVED_BY_NODE, content_type, is_hashed};
+pub use super::answer::{HASH_DIGITS, SERVED_BY_NODE, content_type};
 use super::content::{Content, Origin};
 use super::copies::Copies;
 use super::fallback::Fallback;

@@ -25,7 +25,7 @@ pub struct Admission {
 #[boxed]
 impl Accounts {
     /// Checks the tokens of a `session.open`. `external_for` is `auth.reauthenticate_after`.
-    pub async fn admit_session(
+    pub(crate) async fn admit_session(
         &self,
         access_token: Option<&str>,
         resume_token: Option<&str>,

@@ -306,7 +306,7 @@ impl Room {
     }
 
     /// Tells the players of an end that was held back, if there is one.
-    pub fn tell_end(&mut self) {
+    pub(crate) fn tell_end(&mut self) {
         if let Some(over) = self.life.take_held_end() {
             self.streams.finish(self.game.part(), &over);
         }
@@ -324,12 +324,12 @@ impl Room {
     }
 
     /// Throttles the match for at least this long.
-    pub fn throttle(&mut self, now_ms: u64, throttle: Duration) {
+    pub(crate) fn throttle(&mut self, now_ms: u64, throttle: Duration) {
         self.throttled_until_ms = self.throttled_until_ms.max(now_ms + throttle.as_millis() as u64);
     }
 
     /// Until when the match is throttled; a time in the past if it is not.
-    pub fn throttled_until_ms(&self) -> u64 {
+    pub(crate) fn throttled_until_ms(&self) -> u64 {
         self.throttled_until_ms
     }
 

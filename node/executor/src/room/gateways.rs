@@ -256,7 +256,7 @@ impl Room {
     }
 
     /// The pace of the match's inputs, if it has one.
-    pub fn pace_rule(&self) -> Option<&StepRule> {
+    pub(crate) fn pace_rule(&self) -> Option<&StepRule> {
         self.inputs.pace_rule()
     }
 
@@ -288,7 +288,7 @@ impl Room {
 
     /// Puts a message into its seat's buffer, as of the time at which it arrived, if it is the seat's next paced input. This calls no
     /// guest, and a refusal leaves with the next tick. Returns false for every other message, which is for [`Room::up`].
-    pub fn offer_step(&mut self, arrived_ms: u64, from: &NodeLife, up: &Up, out: &mut Vec<RoomEffect>) -> bool {
+    pub(crate) fn offer_step(&mut self, arrived_ms: u64, from: &NodeLife, up: &Up, out: &mut Vec<RoomEffect>) -> bool {
         self.life.is_running()
             && self.pace_rule().is_some()
             && input_of(&up.body).is_some_and(|input| {

@@ -94,12 +94,12 @@ impl Room {
     }
 
     /// A message was sent to a node.
-    pub fn mail_routed(&mut self, number: u64) {
+    pub(crate) fn mail_routed(&mut self, number: u64) {
         self.mail.routed(number);
     }
 
     /// The target was not on the node to which this message was sent. Called at most once for each sending.
-    pub fn not_received(&mut self, number: u64) {
+    pub(crate) fn not_received(&mut self, number: u64) {
         self.mail.not_received(number);
     }
 
@@ -111,7 +111,7 @@ impl Room {
     }
 
     /// Takes a message from another match, and returns a receipt for everything that has arrived from there so far.
-    pub fn take_mail(&mut self, now_ms: u64, from: &NodeLife, message: MailMessage, out: &mut Vec<RoomEffect>) {
+    pub(crate) fn take_mail(&mut self, now_ms: u64, from: &NodeLife, message: MailMessage, out: &mut Vec<RoomEffect>) {
         let (sender, is_lossy) = (message.from, message.number == 0);
         if self.life.end().is_none() && (is_lossy || mail::is_next(self.game.part(), &message)) {
             self.receive(now_ms, from, message, out);
@@ -223,7 +223,7 @@ impl Room {
     }
 
     /// What a player is to this match.
-    pub fn standing_of(&self, player: PlayerId) -> Standing {
+    pub(crate) fn standing_of(&self, player: PlayerId) -> Standing {
         let part = self.game.part();
         if self.life.end().is_none() && part.seat_of(player).is_some() {
             Standing::Seated

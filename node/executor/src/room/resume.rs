@@ -144,12 +144,12 @@ impl Room {
     }
 
     /// Resumes a match that was made of its stored image, in place of [`Room::start`].
-    pub fn resume_from_image(&mut self) {
+    pub(crate) fn resume_from_image(&mut self) {
         self.life.resume(Resumption::Restored);
     }
 
     /// Takes over the streams of the previous owner.
-    pub fn take_streams(&mut self, streams: Vec<HandedStream>) {
+    pub(crate) fn take_streams(&mut self, streams: Vec<HandedStream>) {
         self.streams.replace(streams.into_iter().map(Stream::handed));
     }
 
@@ -171,7 +171,7 @@ impl Room {
     }
 
     /// The match stays on this node, under this epoch.
-    pub fn set_epoch(&mut self, epoch: u64) {
+    pub(crate) fn set_epoch(&mut self, epoch: u64) {
         if std::mem::replace(&mut self.config.epoch, epoch) != epoch {
             // A gateway that learnt the new epoch before this room did has dropped frames of the old one.
             self.streams.iter_mut().for_each(Stream::check);

@@ -253,7 +253,7 @@ impl Room {
     }
 
     /// Saves the match before its node stops, if it has changed since the last save.
-    pub fn save_last(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
+    pub(crate) fn save_last(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         let event_no = self.game.part().event_no();
         if let Some(zone) = &mut self.zone {
             zone.write_log.hurry();
@@ -274,7 +274,7 @@ impl Room {
     }
 
     /// Stores an image before the node stops, unless the last save was one. It also holds what `save` leaves out.
-    pub fn save_last_image(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
+    pub(crate) fn save_last_image(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         if self.saving.running_schedule(self.game.part()).is_some() && !self.saving.uses_images() {
             self.save_image(now_ms, out);
         }
@@ -319,7 +319,7 @@ impl Room {
     }
 
     /// Notes for operators how the current save has ended.
-    pub fn note_saved(&mut self, now_ms: u64, written: bool) {
+    pub(crate) fn note_saved(&mut self, now_ms: u64, written: bool) {
         self.saving.note_health(now_ms, written);
     }
 
@@ -338,7 +338,7 @@ impl Room {
     }
 
     /// Whether [`Room::save_health`] has changed since the last call.
-    pub fn take_save_health_changed(&mut self) -> bool {
+    pub(crate) fn take_save_health_changed(&mut self) -> bool {
         self.saving.take_health_changed() | self.waiting.take_changed()
     }
 

@@ -74,7 +74,7 @@ impl Room {
     }
 
     /// What keeps the match awake, for operators. None if its module never sleeps.
-    pub fn why_awake(&self, now_ms: u64) -> Option<Awake> {
+    pub(crate) fn why_awake(&self, now_ms: u64) -> Option<Awake> {
         let why = (self.who_is_there(now_ms)).or_else(|| self.what_is_under_way());
         let why = why.or(self.drowsiness.refused).unwrap_or(Awake::Recent { left_ms: 0 });
         (why != Awake::NeverSleeps).then_some(why)

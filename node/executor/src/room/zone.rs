@@ -105,7 +105,7 @@ impl Room {
     }
 
     /// The write of a zone that is due. Its result goes to [`Room::written`].
-    pub fn take_write(&mut self, now_ms: u64) -> Option<Arc<LogWrite>> {
+    pub(crate) fn take_write(&mut self, now_ms: u64) -> Option<Arc<LogWrite>> {
         let held_until_ms = self.lasting_hold_ms();
         let zone = self
             .zone
@@ -125,7 +125,7 @@ impl Room {
     }
 
     /// Follows the settings of the zone's world.
-    pub fn follow_world(&mut self, now_ms: u64, rules: ZoneRules, out: &mut Vec<RoomEffect>) {
+    pub(crate) fn follow_world(&mut self, now_ms: u64, rules: ZoneRules, out: &mut Vec<RoomEffect>) {
         (self.config.empty_after_ms, self.config.may_stay_empty) = (rules.empty_after_ms, rules.may_stay_empty);
         self.grace.follow(&self.game, &self.config);
         let may_become = self.life.is_running() && self.game.history().is_some();

@@ -42,7 +42,7 @@ struct Failure {
 
 /// The modules to be compiled ahead of their use.
 #[derive(Debug)]
-pub struct PrecompileQueue {
+pub(crate) struct PrecompileQueue {
     bytes_max: u64,
     /// The modules for which there is room, newest first.
     wanted: Vec<Digest>,
@@ -52,7 +52,7 @@ pub struct PrecompileQueue {
 
 impl PrecompileQueue {
     /// `bytes_max` is the total size of the components.
-    pub fn new(bytes_max: u64) -> Self {
+    pub(crate) fn new(bytes_max: u64) -> Self {
         Self {
             bytes_max,
             wanted: Vec::new(),
@@ -63,7 +63,7 @@ impl PrecompileQueue {
 
     /// Sets which modules are published and trusted, and which of them are compiled already. The newest get the room
     /// first.
-    pub fn published(&mut self, mut heads: Vec<Head>, is_ready: impl Fn(&Digest) -> bool) {
+    pub(crate) fn published(&mut self, mut heads: Vec<Head>, is_ready: impl Fn(&Digest) -> bool) {
         heads.sort_by_key(|head| (std::cmp::Reverse(head.published_at_ms), head.digest));
         let mut room = self.bytes_max;
         self.wanted.clear();
@@ -79,12 +79,12 @@ impl PrecompileQueue {
     }
 
     /// Whether a module must be kept compiled.
-    pub fn wants(&self, digest: &Digest) -> bool {
+    pub(crate) fn wants(&self, digest: &Digest) -> bool {
         self.wanted.contains(digest)
     }
 
     /// The module to compile next.
-    pub fn next(&self, now_ms: u64) -> Option<Digest> {
+    pub(crate) fn next(&self, now_ms: u64) -> Option<Digest> {
         let is_due = |digest: &&Digest| match self.failed.get(digest) {
             None => true,
             Some(failure) => failure.again_ms.is_some_and(|again_ms| again_ms <= now_ms),
@@ -93,13 +93,13 @@ impl PrecompileQueue {
     }
 
     /// When the next retry is due.
-    pub fn next_wake_ms(&self) -> Option<u64> {
+    pub(crate) fn next_wake_ms(&self) -> Option<u64> {
         self.missing()
             .filter_map(|digest| self.failed.get(digest)?.again_ms)
             .min()
     }
 
-    pub fn tried(&mut self, now_ms: u64, digest: Digest, outcome: Outcome) {
+    pub(crate) fn tried(&mut self, now_ms: u64, digest: Digest, outcome: Outcome) {
         let tries = self.failed.remove(&digest).map_or(0, |failure| failure.tries);
         let again_ms = match outcome {
             Outcome::Ready => {
@@ -117,7 +117,7 @@ impl PrecompileQueue {
     }
 
     /// How many modules are still to be compiled, including those that wait for a retry.
-    pub fn waiting_len(&self) -> usize {
+    pub(crate) fn waiting_len(&self) -> usize {
         let is_hopeless = |digest: &&Digest| {
             self.failed
                 .get(digest)

@@ -49,7 +49,7 @@ pub fn componentize(core_module: &[u8]) -> Result<Vec<u8>, ComponentError> {
 
 /// Wraps a core module as [`componentize`] does, but takes some of its imports from other core modules, each with the name of the interface
 /// that it stands in for. The component does not import these interfaces.
-pub fn componentize_with(core_module: &[u8], stand_ins: &[(&str, &[u8])]) -> Result<Vec<u8>, ComponentError> {
+pub(crate) fn componentize_with(core_module: &[u8], stand_ins: &[(&str, &[u8])]) -> Result<Vec<u8>, ComponentError> {
     if !core_module.starts_with(b"\0asm") {
         return Err(ComponentError::NotWasm);
     }

@@ -8,4 +8,5 @@ pub mod initial_memory;
 pub mod interpreter;
 pub mod sections;
 
-pub use self::componentize::{ComponentError, componentize, componentize_with};
+pub(crate) use self::componentize::componentize_with;
+pub use self::componentize::{ComponentError, componentize};

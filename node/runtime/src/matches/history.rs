@@ -158,12 +158,12 @@ impl History {
     }
 
     /// Makes the base know the rows of its synced state by their keys alone, as in a match that 0.2.0 has stored.
-    pub fn know_rows_by_key(&mut self) {
+    pub(crate) fn know_rows_by_key(&mut self) {
         self.part.tells_rows_apart = false;
     }
 
     /// Makes the base refuse the short forms of `put`, `past` and inputs, as in a match that 0.3.0 has stored.
-    pub fn refuse_short_forms(&mut self) {
+    pub(crate) fn refuse_short_forms(&mut self) {
         self.part.takes_short_forms = false;
     }
 

@@ -127,7 +127,7 @@ pub(crate) struct FollowUp {
 
 /// How a match is to end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Finishing {
+pub(crate) enum Finishing {
     Finished { outcome: Bytes },
     Stopped { reason: EndReason },
 }
@@ -522,7 +522,7 @@ impl HostPart {
     }
 
     /// Whether a seat is reserved for this player because the match asked for more.
-    pub fn awaits_backfilled(&self, player: PlayerId) -> bool {
+    pub(crate) fn awaits_backfilled(&self, player: PlayerId) -> bool {
         let has = |invitees: &[Invitee]| invitees.iter().any(|invitee| invitee.player == player);
         has(&self.backfilled) && has(&self.reservations)
     }

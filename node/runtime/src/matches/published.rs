@@ -67,7 +67,7 @@ impl Published {
     }
 
     /// Stores the number of a value when it is known. Returns the number of the output that it supersedes.
-    pub fn set_seq(&mut self, to: Option<Seat>, key: &str, seq: u64, at_ms: u64) -> Option<u64> {
+    pub(crate) fn set_seq(&mut self, to: Option<Seat>, key: &str, seq: u64, at_ms: u64) -> Option<u64> {
         let values = match to {
             None => &mut self.everyone,
             Some(seat) => self.by_seat.get_mut(&seat)?,

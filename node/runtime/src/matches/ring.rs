@@ -34,12 +34,12 @@ const QUIET_BYTES: usize = 8 << 10;
 
 /// The last outputs are kept even if every gateway has them: a client whose socket died a while ago has not, and a
 /// recording shows them beside those of its replay. At least this many, and more as long as they are small and young.
-pub const CONFIRMED_MAX: usize = 256;
+pub(crate) const CONFIRMED_MAX: usize = 256;
 const CONFIRMED_BYTES_MAX: usize = 128 << 10;
 const CONFIRMED_MS: u64 = 30_000;
 
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Ring {
+pub(crate) struct Ring {
     outputs: VecDeque<Arc<Output>>,
     /// The highest number that was dropped, or the number before the first output.
     dropped_to: u64,
@@ -48,14 +48,14 @@ pub struct Ring {
 
 impl Ring {
     /// An empty ring whose first output will have a number above `seq`.
-    pub fn starting_after(seq: u64) -> Ring {
+    pub(crate) fn starting_after(seq: u64) -> Ring {
         Ring {
             dropped_to: seq,
             ..Ring::default()
         }
     }
 
-    pub fn push(&mut self, output: Arc<Output>) {
+    pub(crate) fn push(&mut self, output: Arc<Output>) {
         self.bytes += size_of_output(&output);
         self.outputs.push_back(output);
         while self.outputs.len() > OUTPUTS_MAX || self.bytes > BYTES_MAX {
@@ -75,7 +75,7 @@ impl Ring {
     }
 
     /// Drops outputs up to `seq` that are too old for any gateway to ask for them.
-    pub fn expire(&mut self, now_ms: u64, seq: u64) {
+    pub(crate) fn expire(&mut self, now_ms: u64, seq: u64) {
         let is_expired = |output: &Arc<Output>| output.seq <= seq && now_ms.saturating_sub(output.at_ms) > KEPT_MS;
         while self.bytes > QUIET_BYTES && self.outputs.front().is_some_and(is_expired) {
             self.drop_oldest();
@@ -83,7 +83,7 @@ impl Ring {
     }
 
     /// Drops outputs up to `seq` because every gateway has them.
-    pub fn confirm(&mut self, now_ms: u64, seq: u64) {
+    pub(crate) fn confirm(&mut self, now_ms: u64, seq: u64) {
         while self.outputs.len() > CONFIRMED_MAX
             && let Some(oldest) = self.outputs.front()
             && oldest.seq <= seq
@@ -95,7 +95,7 @@ impl Ring {
 
     /// An output at this time is not kept because the match is empty. Older outputs stay for a while, for the players
     /// who have just left.
-    pub fn skip(&mut self, at_ms: u64) {
+    pub(crate) fn skip(&mut self, at_ms: u64) {
         let Some(last) = self.outputs.back() else { return };
         if at_ms.saturating_sub(last.at_ms) > KEPT_MS {
             *self = Self::starting_after(last.seq);
@@ -103,7 +103,7 @@ impl Ring {
     }
 
     /// Removes a published value because a newer one follows.
-    pub fn supersede(&mut self, seq: u64) {
+    pub(crate) fn supersede(&mut self, seq: u64) {
         if let Ok(index) = self.outputs.binary_search_by_key(&seq, |output| output.seq)
             && let Some(output) = self.outputs.remove(index)
         {
@@ -112,7 +112,7 @@ impl Ring {
     }
 
     /// The outputs above a number, oldest first; none if some of them have been dropped.
-    pub fn since(&self, seq: u64) -> Option<impl Iterator<Item = &Arc<Output>>> {
+    pub(crate) fn since(&self, seq: u64) -> Option<impl Iterator<Item = &Arc<Output>>> {
         if seq < self.dropped_to {
             return None;
         }
@@ -120,25 +120,25 @@ impl Ring {
         Some(self.outputs.range(start..))
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = &Arc<Output>> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<Output>> {
         self.outputs.iter()
     }
 
     /// Whether the numbers ascend, as the binary searches here require.
-    pub fn is_ordered(&self) -> bool {
+    pub(crate) fn is_ordered(&self) -> bool {
         self.outputs.iter().is_sorted_by_key(|output| output.seq)
     }
 
     /// The approximate size of the outputs.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.outputs.len()
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.outputs.is_empty()
     }
 }

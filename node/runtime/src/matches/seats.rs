@@ -100,7 +100,7 @@ impl Seats {
     }
 
     /// Marks a seat as present. False if it was not away.
-    pub fn mark_back(&mut self, seat: Seat) -> bool {
+    pub(crate) fn mark_back(&mut self, seat: Seat) -> bool {
         let Some(state) = self.by_seat.get_mut(&seat) else {
             return false;
         };
@@ -112,7 +112,7 @@ impl Seats {
     }
 
     /// The seat that has been away longest, and since when.
-    pub fn first_away(&self) -> Option<(u64, Seat)> {
+    pub(crate) fn first_away(&self) -> Option<(u64, Seat)> {
         self.away.first().copied()
     }
 
@@ -124,7 +124,7 @@ impl Seats {
     }
 
     /// The lowest `joined_seq` of the seats that are unclaimed.
-    pub fn first_unclaimed_seq(&self) -> Option<u64> {
+    pub(crate) fn first_unclaimed_seq(&self) -> Option<u64> {
         if self.unclaimed == 0 {
             return None;
         }
@@ -133,7 +133,7 @@ impl Seats {
     }
 
     /// Stores the number of an input; 0 is an input without a number. False if the seat is empty.
-    pub fn note_input(&mut self, seat: Seat, n: u64) -> bool {
+    pub(crate) fn note_input(&mut self, seat: Seat, n: u64) -> bool {
         self.by_seat.get_mut(&seat).is_some_and(|state| {
             state.last_n = state.last_n.max(n);
             true
@@ -171,7 +171,7 @@ impl Seats {
     }
 
     /// Players and spectators without the bots, whether present or away.
-    pub fn humans(&self) -> usize {
+    pub(crate) fn humans(&self) -> usize {
         self.by_seat.len() - self.bots
     }
 }

@@ -56,7 +56,7 @@ pub enum LogLevel {
 }
 
 /// The data of a wasmtime store: the match's host part, and what the running event has requested so far.
-pub struct HostState {
+pub(crate) struct HostState {
     pub part: HostPart,
     pub(crate) call: Call,
     pub(crate) guard: ResourceGuard,

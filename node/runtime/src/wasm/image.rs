@@ -75,7 +75,7 @@ impl Image {
     }
 
     /// The size of all linear memories together, in pages of 64 KiB.
-    pub fn wasm_pages(&self) -> u32 {
+    pub(crate) fn wasm_pages(&self) -> u32 {
         self.memories.iter().map(|memory| memory.wasm_pages).sum()
     }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::manifest::Manifest;
 
 /// The guest's stack. An executor thread needs this much, and some 256 KiB for the host's own frames.
-pub const WASM_STACK_BYTES: usize = 512 << 10;
+pub(crate) const WASM_STACK_BYTES: usize = 512 << 10;
 
 /// The most memory with which a script's match can begin. Commands allow any module so much, since they do not know the operator's limit.
 pub const INITIAL_MEMORY_BYTES_MAX: u64 = 1 << 30;

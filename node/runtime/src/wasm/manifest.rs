@@ -43,10 +43,10 @@ impl Durability {
 }
 
 /// The keys of `extra` by which a manifest asks for CPU time, in milliseconds: for a call, and for `start`, `save` and `load`.
-pub const CPU_KEYS: [&str; 2] = ["cpu-ms", "state-cpu-ms"];
+pub(crate) const CPU_KEYS: [&str; 2] = ["cpu-ms", "state-cpu-ms"];
 
 /// The highest tick rate. At 128 Hz there are 7.8 ms for a tick.
-pub const TICK_HZ_MAX: u32 = 128;
+pub(crate) const TICK_HZ_MAX: u32 = 128;
 
 /// The most seats of one role in one match. A seat costs the host a few hundred bytes, so this bounds what a manifest
 /// can demand.
@@ -119,7 +119,7 @@ impl Manifest {
     }
 
     /// Whether the author declines images. Matches of such a module are restored only by `save` and `load`.
-    pub fn declines_images(&self) -> bool {
+    pub(crate) fn declines_images(&self) -> bool {
         self.extra.iter().any(|(key, value)| key == "image" && value == "none")
     }
 

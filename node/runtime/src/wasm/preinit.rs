@@ -119,7 +119,7 @@ impl Engine {
     }
 
     /// Evaluates an input that runs tests. For them `clock.now` is the CPU time, by which they can hold calls against a node's budgets.
-    pub fn run_tests(
+    pub(crate) fn run_tests(
         &self,
         interpreter: &[u8],
         input: &[u8],

@@ -45,7 +45,7 @@ pub struct Rules {
 
 impl Rules {
     /// The most players that may stay together.
-    pub fn party_max(&self) -> usize {
+    pub(crate) fn party_max(&self) -> usize {
         self.max_players / self.teams.max(1)
     }
 }
@@ -63,7 +63,7 @@ pub struct Skill {
 
 impl Skill {
     /// How far apart the skills may be when the longest wait in the match is this long.
-    pub fn window_after(&self, waited_ms: u64) -> f64 {
+    pub(crate) fn window_after(&self, waited_ms: u64) -> f64 {
         let times = waited_ms.checked_div(self.every_ms).unwrap_or(0);
         self.window + self.widen * times as f64
     }

@@ -157,7 +157,7 @@ impl Notifications {
     }
 
     /// The players with known tickets. Their rows are read periodically.
-    pub fn with_tickets(&self) -> Vec<PlayerId> {
+    pub(crate) fn with_tickets(&self) -> Vec<PlayerId> {
         let misses = |connection: &Connection| connection.notified.values().any(|notified| notified.is_missed);
         let known = self
             .players

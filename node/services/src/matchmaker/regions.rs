@@ -11,7 +11,7 @@ use rookery_cluster::facts::zone_fact;
 use serde::{Deserialize, Serialize};
 
 /// Longer round trips count as this long, and so does one to a region that the client has not measured.
-pub const RTT_MAX_MS: u32 = 1_000;
+pub(crate) const RTT_MAX_MS: u32 = 1_000;
 
 /// How far from a match's region its players may be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,7 +86,7 @@ impl Position {
 
 /// Orders the regions for a match of these players, each with the regions that they accept: first those that all accept, then by the
 /// longest round trip, by the sum of all, and by how many are connected there. Empty if nothing is known of the players.
-pub fn best_first<'r>(regions: &'r [String], players: &[(&Position, &[usize])]) -> Vec<&'r str> {
+pub(crate) fn best_first<'r>(regions: &'r [String], players: &[(&Position, &[usize])]) -> Vec<&'r str> {
     if players.iter().all(|(position, _)| **position == Position::default()) {
         return Vec::new();
     }

@@ -88,7 +88,7 @@ impl Matchmaker {
     }
 
     /// Another node has matches that ask for players, or has none any more.
-    pub fn vacancies_announced(&self, bytes: &bytes::Bytes) {
+    pub(crate) fn vacancies_announced(&self, bytes: &bytes::Bytes) {
         match peer::decode(bytes) {
             Ok(news) => self.announced.lock().note(news),
             Err(_) => self.context.metrics().peer_undecodable.inc(),

@@ -104,7 +104,11 @@ impl Social {
     ///
     /// # Errors
     /// `unavailable`.
-    pub async fn notification_request(self: Arc<Self>, session: Arc<Session>, request: NotificationRequest) -> Answer {
+    pub(crate) async fn notification_request(
+        self: Arc<Self>,
+        session: Arc<Session>,
+        request: NotificationRequest,
+    ) -> Answer {
         let (store, player) = (self.parts.context.store(), session.player());
         let message = match request {
             NotificationRequest::List { after, limit } => {

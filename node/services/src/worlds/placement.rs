@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, VecDeque};
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 
 /// Zones that are placed at once. Each needs a row, a compiled module and the call of its `start`.
-pub const PLACED_AT_ONCE: usize = 16;
+pub(crate) const PLACED_AT_ONCE: usize = 16;
 
 /// Zones that are placed by one state. Those that wait follow as others succeed.
 const PLACED_IN_A_ROUND: usize = 256;

@@ -24,7 +24,7 @@ impl Hub {
     /// # Errors
     /// Returns the request if the match has to be looked for.
     #[allow(clippy::result_large_err, reason = "the request itself comes back")]
-    pub fn join_known(
+    pub(crate) fn join_known(
         self: &Arc<Self>,
         match_id: MatchId,
         mut request: SeatRequest<Session>,

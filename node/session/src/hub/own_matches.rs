@@ -30,7 +30,7 @@ impl Hub {
     ///
     /// # Errors
     /// `unavailable`.
-    pub async fn own_matches(
+    pub(crate) async fn own_matches(
         &self,
         player: PlayerId,
         query: ListQuery,

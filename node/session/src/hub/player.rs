@@ -25,7 +25,7 @@ const ANSWERED_WITHIN: Duration = Duration::from_millis(400);
 #[boxed]
 impl Hub {
     /// Finds the match in which a player is who was in `first`. Returns what is known at the time `by`.
-    pub async fn where_player_is(&self, first: MatchId, player: PlayerId, by: Instant) -> PlayerLocation {
+    pub(crate) async fn where_player_is(&self, first: MatchId, player: PlayerId, by: Instant) -> PlayerLocation {
         let mut search = PlayerSearch::new(first);
         let following = async {
             loop {

@@ -30,7 +30,7 @@ pub(super) enum EndSource<'a> {
 impl<L: Listener> MatchLink<L> {
     /// Ends the link when the match is over and has no owner that could answer: everyone here is told how it ended, and
     /// leaves.
-    pub fn end_without_owner(&mut self, over: &Over) {
+    pub(crate) fn end_without_owner(&mut self, over: &Over) {
         self.end_by_row(over, None);
     }
 
@@ -114,7 +114,7 @@ impl<L: Listener> MatchLink<L> {
     }
 
     /// Nobody knows the match: joins are refused, and players who had a seat are told that the match is lost.
-    pub fn not_found(&mut self) {
+    pub(crate) fn not_found(&mut self) {
         for (_, pending) in std::mem::take(&mut self.pending) {
             pending.refuse(
                 self.match_id,

@@ -17,7 +17,7 @@ use crate::listener::{Listener, Moved};
 
 impl<L: Listener> MatchLink<L> {
     /// Handles a frame from the owner.
-    pub fn receive_frame(&mut self, now_ms: u64, from: &NodeLife, frame: DownFrame, uplink: &impl Uplink) {
+    pub(crate) fn receive_frame(&mut self, now_ms: u64, from: &NodeLife, frame: DownFrame, uplink: &impl Uplink) {
         if frame.stream != self.stream || self.over {
             return;
         }
@@ -253,7 +253,7 @@ impl<L: Listener> MatchLink<L> {
     }
 
     /// Tells the players that the match is paused, without a word from its owner.
-    pub fn notify_paused(&mut self, why: &str) {
+    pub(crate) fn notify_paused(&mut self, why: &str) {
         self.is_in_doubt = true;
         self.tell_paused(why);
     }

@@ -19,7 +19,7 @@ const UNNUMBERED_MAX: usize = 1_024;
 
 /// An input from a client.
 #[derive(Debug)]
-pub struct ClientInput {
+pub(crate) struct ClientInput {
     pub id: Option<i64>,
     pub n: Option<u64>,
     pub data: Payload,
@@ -34,12 +34,19 @@ enum Came {
 
 impl<L: Listener> MatchLink<L> {
     /// Takes an input from a client: keeps it and sends it to the owner, or answers it at once.
-    pub fn send(&mut self, now_ms: u64, session: &Arc<L>, number: Seat, input: ClientInput, uplink: &impl Uplink) {
+    pub(crate) fn send(
+        &mut self,
+        now_ms: u64,
+        session: &Arc<L>,
+        number: Seat,
+        input: ClientInput,
+        uplink: &impl Uplink,
+    ) {
         self.take_input(now_ms, session, number, (input, Came::InRequest), uplink);
     }
 
     /// Takes an input that came in a frame of synced state, as [`MatchLink::send`] does.
-    pub fn send_from_frame(
+    pub(crate) fn send_from_frame(
         &mut self,
         now_ms: u64,
         session: &Arc<L>,
@@ -187,7 +194,7 @@ impl<L: Listener> MatchLink<L> {
 
     /// A numbered input was refused for its rate. The client is asked to resend it after `retry_ms`. A request that is not due yet
     /// waits for that too.
-    pub fn input_refused(&mut self, now_ms: u64, session: &Arc<L>, retry_ms: u64) {
+    pub(crate) fn input_refused(&mut self, now_ms: u64, session: &Arc<L>, retry_ms: u64) {
         if let Some((number, _)) = self.seat_of(session)
             && let Some(seat) = self.seats.get_mut(&number)
         {

@@ -14,7 +14,7 @@ use crate::listener::Listener;
 
 impl<L: Listener> MatchLink<L> {
     /// Starts a lookup if the route leads to `owner`, which is no member of the cluster any more and would never answer.
-    pub fn invalidate_route(&mut self, owner: &NodeLife, uplink: &impl Uplink) {
+    pub(crate) fn invalidate_route(&mut self, owner: &NodeLife, uplink: &impl Uplink) {
         if let Route::Known { owner: known, epoch } = &self.route
             && known == owner
         {
@@ -24,7 +24,7 @@ impl<L: Listener> MatchLink<L> {
     }
 
     /// The owner does not have the match, or not any more: starts a lookup.
-    pub fn not_here(&mut self, from: &NodeLife, stream: u64, epoch: u64, uplink: &impl Uplink) {
+    pub(crate) fn not_here(&mut self, from: &NodeLife, stream: u64, epoch: u64, uplink: &impl Uplink) {
         if stream != self.stream {
             return;
         }
@@ -47,7 +47,7 @@ impl<L: Listener> MatchLink<L> {
     }
 
     /// The owner was found. What was not answered is resent to it, in order.
-    pub fn located(&mut self, now_ms: u64, owner: NodeLife, epoch: u64, incarnation: u64, uplink: &impl Uplink) {
+    pub(crate) fn located(&mut self, now_ms: u64, owner: NodeLife, epoch: u64, incarnation: u64, uplink: &impl Uplink) {
         if epoch < self.route.epoch() {
             return;
         }
@@ -59,7 +59,7 @@ impl<L: Listener> MatchLink<L> {
     }
 
     /// Resends everything that was not answered: the connection to the owner was lost.
-    pub fn resend(&mut self, now_ms: u64, uplink: &impl Uplink) {
+    pub(crate) fn resend(&mut self, now_ms: u64, uplink: &impl Uplink) {
         self.resend_with(now_ms, Some(Pace::All), uplink);
     }
 
@@ -93,7 +93,7 @@ impl<L: Listener> MatchLink<L> {
     /// A new connection to the owner is in use. A request for missing outputs, or its answer, may have been lost with
     /// the old connection. It is repeated at once and not after the usual timeout: the owner's ring of recent outputs
     /// may not reach back that far in a busy match.
-    pub fn connected(&mut self, now_ms: u64, uplink: &impl Uplink) {
+    pub(crate) fn connected(&mut self, now_ms: u64, uplink: &impl Uplink) {
         if let Route::Known { owner, .. } = &self.route {
             self.report_seats(owner, uplink);
         }

@@ -138,7 +138,7 @@ pub(super) struct Detaching {
 
 impl<L: Listener> MatchLink<L> {
     /// Asks the owner for a seat.
-    pub fn join(&mut self, now_ms: u64, request: SeatRequest<L>, uplink: &impl Uplink) {
+    pub(crate) fn join(&mut self, now_ms: u64, request: SeatRequest<L>, uplink: &impl Uplink) {
         let asks_after_the_end = self.ending.is_some() && request.options.moved_from.is_none();
         if self.over || asks_after_the_end {
             request.session.join_refused(self.match_id);
@@ -186,7 +186,7 @@ impl<L: Listener> MatchLink<L> {
     }
 
     /// Gives up the session's seat. Returns false if it has none here.
-    pub fn leave(&mut self, now_ms: u64, session: &Arc<L>, id: Option<i64>, uplink: &impl Uplink) -> bool {
+    pub(crate) fn leave(&mut self, now_ms: u64, session: &Arc<L>, id: Option<i64>, uplink: &impl Uplink) -> bool {
         let Some((seat, number)) = self.seat_of(session) else {
             return false;
         };
@@ -213,7 +213,7 @@ impl<L: Listener> MatchLink<L> {
     }
 
     /// The session's socket was closed. The owner keeps the seat for the grace period.
-    pub fn detach(&mut self, now_ms: u64, session: &L, uplink: &impl Uplink) {
+    pub(crate) fn detach(&mut self, now_ms: u64, session: &L, uplink: &impl Uplink) {
         self.pending.retain(|_, pending| {
             matches!(pending.kind, PendingKind::Leave { .. }) || !std::ptr::eq(&*pending.session, session)
         });
@@ -272,7 +272,7 @@ impl<L: Listener> MatchLink<L> {
 
     /// Stops asking where the session's player is, because it is known now. Returns the match that they left, as the
     /// client knows it, or none if the session did not ask.
-    pub fn stop_following(&mut self, session: &L) -> Option<MatchId> {
+    pub(crate) fn stop_following(&mut self, session: &L) -> Option<MatchId> {
         let asks = |pending: &Pending<L>| pending.moved_from().is_some() && std::ptr::eq(&*pending.session, session);
         let (req, from) = self
             .pending
@@ -284,7 +284,7 @@ impl<L: Listener> MatchLink<L> {
     }
 
     /// Stops asking for the seat that the session had before. Returns false if it has got it, or was refused.
-    pub fn stop_returning(&mut self, session: &L) -> bool {
+    pub(crate) fn stop_returning(&mut self, session: &L) -> bool {
         let before = self.pending.len();
         self.pending
             .retain(|_, pending| !pending.keeps_seat() || !std::ptr::eq(&*pending.session, session));

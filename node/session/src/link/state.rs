@@ -226,7 +226,7 @@ impl<L: Listener> MatchLink<L> {
     }
 
     /// Whether the match's inputs are paced, as far as its owner's frames show that.
-    pub fn is_paced(&self, now_ms: u64) -> bool {
+    pub(crate) fn is_paced(&self, now_ms: u64) -> bool {
         now_ms < self.state.paced_until_ms
     }
 
@@ -247,7 +247,7 @@ impl<L: Listener> MatchLink<L> {
     }
 
     /// A client has received so many frames of state. If it was behind, it gets its catch-up.
-    pub fn confirm_frames(&mut self, now_ms: u64, session: &Arc<L>, seat: Seat, received: u64) {
+    pub(crate) fn confirm_frames(&mut self, now_ms: u64, session: &Arc<L>, seat: Seat, received: u64) {
         let local = (self.seats.get_mut(&seat)).filter(|local| Arc::ptr_eq(&local.session, session));
         if let Some(feed) = local.and_then(|local| local.feed.as_mut()) {
             feed.confirm(received);

@@ -20,8 +20,8 @@ pub use bundler::Bundler;
 use dist::Sources;
 use document::{Link, Scripts};
 
-pub const CLIENT_JS: &str = include_str!("../../../assets/client.js");
-pub const STATE_JS: &str = include_str!("../../../assets/state.js");
+pub(crate) const CLIENT_JS: &str = include_str!("../../../assets/client.js");
+pub(crate) const STATE_JS: &str = include_str!("../../../assets/state.js");
 pub(super) const BACKEND_JS: &str = include_str!("../../../assets/backend.js");
 pub(super) const WATCH_JS: &str = include_str!("../../../assets/watch.js");
 pub const INDEX: &str = "index.html";
@@ -142,7 +142,7 @@ impl Site {
         self.made.contains_key(&Project::page_file(file))
     }
 
-    pub fn has_bot(&self) -> bool {
+    pub(crate) fn has_bot(&self) -> bool {
         self.made.contains_key(&format!("{BOT}.js"))
     }
 

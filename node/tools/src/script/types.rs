@@ -125,7 +125,7 @@ const CLIENT: &[(&str, &str)] = client!(
 );
 
 /// The values of the module `rookery/game`. `server` is an expression.
-pub fn game_values(name: &str, server: &str) -> String {
+pub(crate) fn game_values(name: &str, server: &str) -> String {
     format!(
         "export const name = {};\nexport const server = {server};\n",
         json!(name)
@@ -142,7 +142,7 @@ pub(super) fn written_name(root: &Path) -> Option<String> {
 }
 
 /// The expression for a page's server during development. The view of `rookery dev` gives each of its players a node.
-pub fn server_in_view(otherwise: &str) -> String {
+pub(crate) fn server_in_view(otherwise: &str) -> String {
     format!("Reflect.get(globalThis, \"rookeryServer\") ?? {}", json!(otherwise))
 }
 

@@ -283,7 +283,7 @@ impl Relate {
 
     /// Whether the change, or a later one of the same transaction, may reach any player of the group that `owner` owns: a group whose
     /// owner goes gets another one, or ends with all its invitations.
-    pub fn may_reach_all(&self, owner: Option<PlayerId>) -> bool {
+    pub(crate) fn may_reach_all(&self, owner: Option<PlayerId>) -> bool {
         let crowns = matches!(
             self,
             Self::SetRole {

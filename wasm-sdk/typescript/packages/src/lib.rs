@@ -41,7 +41,7 @@ pub const DISPATCHER: &str = "dispatch";
 
 /// What a window has behind its end. An access with a smaller offset is checked by its pointer alone, so that all fields of a struct share
 /// one check. `sdk/wasm-memory.ts` has the same number.
-pub const SLACK_BYTES: u32 = 4_096;
+pub(crate) const SLACK_BYTES: u32 = 4_096;
 
 /// A module, ready to be instantiated beside the engine.
 #[derive(Debug)]

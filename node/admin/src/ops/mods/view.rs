@@ -25,7 +25,7 @@ const SHOWN_KEYS: [&str; 5] = [
 ];
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
-pub struct ModdersRequest {
+pub(crate) struct ModdersRequest {
     /// That of the page before.
     pub cursor: Option<String>,
 }
@@ -103,7 +103,7 @@ pub struct QuotaView {
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
-pub struct LogRequest {
+pub(crate) struct LogRequest {
     /// Only lines after this time, in Unix microseconds.
     pub after_us: Option<u64>,
 }
@@ -150,7 +150,7 @@ pub struct TermsRequest {
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
-pub struct PublishRequest {
+pub(crate) struct PublishRequest {
     /// Whether running matches get the version too.
     pub upgrade: Option<bool>,
 }
@@ -169,7 +169,7 @@ pub struct ModPublished {
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ModRemovalRequest")]
-pub struct RemovalRequest {
+pub(crate) struct RemovalRequest {
     /// Whether the mod's data goes too.
     pub erase: Option<bool>,
 }

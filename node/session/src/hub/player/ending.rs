@@ -118,7 +118,7 @@ impl Hub {
 
     /// Adds to the refusal of a join how the match ended. The record waits for the match's last writes; until it can be read the client
     /// is told to try again, since it would not ask for the result after `match.closed`.
-    pub async fn with_ending(&self, match_id: MatchId, player: PlayerId, refusal: Refusal) -> Refusal {
+    pub(crate) async fn with_ending(&self, match_id: MatchId, player: PlayerId, refusal: Refusal) -> Refusal {
         match self.final_row(match_id).await {
             Ok(Some(row)) => match self.ending(&row, player).await {
                 // The message may have the reason for which `start` has refused.
